@@ -1,22 +1,52 @@
 #!/usr/bin/env bash
-# The lints, and the suites that need Node.js, micromamba or a browser. With scripts/test.sh, this is the gate.
+# Runs the whole suite of an area, or the half of the gate that needs Node.js, micromamba or a browser.
 #
-#   scripts/check.sh          a short run of each
-#   scripts/check.sh --full   also their long cases and cargo-deny; scripts/test.sh --full calls this
+#   scripts/check.sh           the lints, and a short test of each host, client and dashboard page
+#   scripts/check.sh NAME…     these steps of --full; an area such as `kube` stands for all its steps `kube-…`
+#   scripts/check.sh golden    the ledger's golden scripts, and the recording of released rules
+#   scripts/check.sh --list    the names of the steps
 #
-# QUORATE_TEST_SEED repeats a run's seed.
+# Named steps get a new seed, and go on after a failure. QUORATE_TEST_SEED repeats a run's seed.
 set -euo pipefail
+# shellcheck source=scripts/env.sh
+source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
+# shellcheck source=scripts/suites.sh
+source "$QUORATE_ROOT/scripts/suites.sh"
+
+case ${1:-} in
+-h | --help)
+    show_help
+    exit
+    ;;
+--list)
+    printf '%s\n' "${STEPS[@]}"
+    exit
+    ;;
+esac
+
+chosen=()
+for wanted in "$@"; do
+    count=${#chosen[@]}
+    for name in golden "${STEPS[@]}"; do
+        if [[ $name == "$wanted" || $name == "$wanted"-* ]]; then chosen+=("$name"); fi
+    done
+    ((${#chosen[@]} > count)) || die "there is no step or area $wanted; scripts/check.sh --list names the steps"
+done
+
+full=${1:+yes}
 # shellcheck source=scripts/steps.sh
-source "$(dirname "${BASH_SOURCE[0]}")/steps.sh"
+source "$QUORATE_ROOT/scripts/steps.sh"
 
-readonly PROGRAM=$CARGO_TARGET_DIR/debug/quorate
+install_tools() { scripts/setup.sh --tests; }
 
-# Older than the shellcheck step, and exempt from it.
-readonly UNLINTED=" chaos cluster dist env peers planted quickstart rocksdb setup sim "
-
-prepare() {
-    set_up_quick
-    scripts/setup.sh --tests
+run_step() { # NAME
+    local function=${1%-[0-9]*}
+    # These need neither the program nor the tools, and so start sooner.
+    if [[ ! $1 =~ ^(golden|ledger-|sim-|compat-rules-) ]]; then
+        install_tools
+        build_quick --quiet
+    fi
+    "step_${function//-/_}" "${1##*-}"
 }
 
 build() {
@@ -27,46 +57,25 @@ build() {
     [[ $(cksum <"$PROGRAM") == "$quick" ]] || die "the tests compile the quickstart's program again; see build_quick"
 }
 
-lint_scripts() {
-    local script
-    for script in scripts/*.sh scripts/*/*.sh deploy/*/*.sh deploy/helm/*/files/*.sh .ci/run \
-        examples/*.sh examples/*/*.sh examples/*/story/*.sh; do
-        bash -n "$script"
-        [[ $UNLINTED == *" $(basename "$script" .sh) "* ]] || shellcheck --external-sources "$script"
-    done
-    "$QUORATE_TOOLS/actionlint" .github/workflows/*.yml
-}
-
-lint_python() {
-    "$QUORATE_TOOLS/ruff" check --no-cache .
-    "$QUORATE_TOOLS/python" -m mypy --strict --cache-dir "$CARGO_TARGET_DIR/mypy" scripts deploy
-}
-
-# Alone, so that it gets the features of a client only; a dependency that compiles C or C++ fails.
-client_only() { CC=false CXX=false cargo clippy --locked --package quorate-released-client -- -D warnings; }
-
-# At the lowest priority, on the core that the suites leave idle.
+# At the lowest priority, while the suites wait.
 lints() {
     renice -n 19 -p "$BASHPID" >/dev/null
-    step "shell scripts and workflows" lint_scripts
-    step "python" lint_python
-    step "clippy" cargo clippy --locked --workspace --all-targets -- -D warnings
-    step "client without a C compiler" client_only
+    step_lints
+    scripts/manual.sh check "$PROGRAM"
 }
 
-step "set-up" prepare
-step "format" cargo fmt --all --check
-step "dashboard: lints and build" scripts/web.sh check
-step "build" build
-check "Rust tests with tools" cargo test --locked --workspace --test cluster -- --ignored with_tools_
-start_background lints
-check "HTTP: schemathesis and Prometheus" scripts/test-http.sh ${full:+--full} "$PROGRAM"
-check "manual" scripts/manual.sh check "$PROGRAM"
-check "integrations" scripts/test-integrations.sh ${full:+--full} "$PROGRAM"
-check "Python client" scripts/clients/python.sh ${full:+--full} "$PROGRAM"
-check "TypeScript client" scripts/clients/typescript.sh "$PROGRAM"
-# Last, since it takes both cores, which would slow the nodes of scripts/test.sh beside it.
-check "dashboard in Chromium" scripts/web.sh test ${full:+--full} "$PROGRAM"
-check "lints" await_background
-if [[ -n $full ]]; then check "dependencies: cargo-deny" scripts/deny.sh; fi
+step "set-up" set_up_quick
+if [[ -n $full ]]; then
+    for name in "${chosen[@]}"; do check "$name" run_step "$name"; done
+else
+    step "tools" install_tools
+    step "build" build
+    step "dashboard's tools" scripts/web.sh install
+    start_background lints
+    check "hosts and the pool example" scripts/test-integrations.sh "$PROGRAM" -n 3
+    check "Python client, LiteLLM and the gateway example" scripts/clients/python.sh "$PROGRAM"
+    check "TypeScript client" scripts/clients/typescript.sh "$PROGRAM"
+    check "dashboard in Chromium" scripts/web.sh test "$PROGRAM"
+    check "lints and the manual" await_background
+fi
 running=""

@@ -15,6 +15,7 @@
 #   set_up_quick             likewise, for the quick profile alone: RocksDB and jemalloc may be prebuilt
 #   build_quick              builds debug/quorate in the target directory; build_release, release/quorate
 #   die MESSAGE…             says what is wrong and exits with 1
+#   show_help                prints the comment at the top of the script
 #   config_of NODE           the configuration of a node of the local cluster, from QUORATE_ROOT
 #   listen_of NODE SECTION   the address that it listens on: for `client`, `peer` or `http`
 
@@ -22,6 +23,8 @@ die() {
     printf '%s: %s\n' "${0##*/}" "$*" >&2
     exit 1
 }
+
+show_help() { sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p;}' "$0"; }
 
 config_of() { echo "deploy/local/node$1.toml"; }
 

@@ -1,22 +1,13 @@
 # shellcheck shell=bash
-# Sourced by test.sh, check.sh and .ci/run: reads --full, seeds the tests, and runs and times steps.
+# Sourced by test.sh, check.sh and .ci/run: seeds the tests, and runs and times steps. A caller sets `full` for
+# the long runs, which get a new seed and go on after a failed step.
 
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
 
-full=""
-case "$*" in
-"") ;;
---full) full=yes ;;
-*)
-    sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p;}' "$0"
-    [[ $* == -h || $* == --help ]] || exit 2
-    exit
-    ;;
-esac
 cd "$QUORATE_ROOT" || exit
 
-if [[ -n $full ]]; then seed=$((RANDOM * 32768 + RANDOM + 8)); else seed=1; fi
+if [[ -n ${full:=} ]]; then seed=$((RANDOM * 32768 + RANDOM + 8)); else seed=1; fi
 readonly seed=${QUORATE_TEST_SEED:-$seed}
 export QUORATE_TEST_SEED=$seed PROPTEST_RNG_SEED=$seed QUORATE_FUZZ_SEED=$seed QUORATE_HTTP_SEED=$seed
 export QUORATE_CHAOS_SEED=$seed QUORATE_POOL_SEED=$seed
@@ -51,10 +42,18 @@ step() { # NAME COMMAND...
     times+="$(minutes $((SECONDS - begin)))  $running"$'\n'
 }
 
-# A run of --full takes hours, so it reports every failed step. `set -e` does not apply within COMMAND.
+# In a subshell and in no condition, so that `set -e` applies within COMMAND.
 tolerate() { # COMMAND...
-    "$@" && return
-    [[ -n $full ]] || return 1
+    local code
+    set +e
+    (
+        set -e
+        "$@"
+    )
+    code=$?
+    set -e
+    ((code != 0)) || return 0
+    [[ -n $full ]] || return "$code"
     failed+="$running; "
 }
 

@@ -234,7 +234,7 @@ JAVASCRIPT
 step_chart() {
     get_packages
     QUORATE_CHART=$(echo "$work"/packages/quorate-[0-9]*.tgz) "$QUORATE_ROOT/scripts/test-integrations.sh" \
-        tar/bin/quorate -m full tests/integrations/test_packaging.py -k packaged_chart
+        --full tar/bin/quorate tests/integrations/test_packaging.py -k packaged_chart
 }
 
 step_examples() {

@@ -1,79 +1,65 @@
 #!/usr/bin/env bash
-# The Rust suites. Needs only Debian or Ubuntu with Rust. Prints the time of each step, and exits with 0 only when all
-# pass. With scripts/check.sh, this is the gate.
+# The Rust half of the gate. Needs only Debian or Ubuntu with Rust. Prints the time of each step, and exits with 0 only
+# when all pass. scripts/check.sh is the other half.
 #
-#   scripts/test.sh          the suites without their slowest cases, a few seeds of the simulation, real kills
-#   scripts/test.sh --full   everything, with a new seed, and on past a failed test: see docs/internals/testing.md
+#   scripts/test.sh          the ledger's suites, unit tests, released data, a few simulated seeds and real kills
+#   scripts/test.sh --full   every step of scripts/check.sh --list, which takes hours: see docs/internals/testing.md
 #
 # QUORATE_TEST_SEED repeats a run's seed.
 set -euo pipefail
+# shellcheck source=scripts/env.sh
+source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
+# shellcheck source=scripts/suites.sh
+source "$QUORATE_ROOT/scripts/suites.sh"
+
+case $* in
+"") ;;
+--full) exec "$QUORATE_ROOT/scripts/check.sh" "${STEPS[@]}" ;;
+-h | --help)
+    show_help
+    exit
+    ;;
+*) die "usage: scripts/test.sh [--full]" ;;
+esac
+
+full=""
 # shellcheck source=scripts/steps.sh
-source "$(dirname "${BASH_SOURCE[0]}")/steps.sh"
+source "$QUORATE_ROOT/scripts/steps.sh"
 
-readonly RELEASED=(57ea054 f3a006c fb89f828 dcd926d6)
+# The modules of tests/cluster that run here. `scripts/check.sh cluster` runs them all.
+readonly CLUSTER_MODULES=(
+    backup::create bad_input command_line dev http man membership misuse
+    security::{keys,limits,streams,tls} upgrade
+)
 
-# These do not depend on real time, so they can take the core that the other suites leave idle.
-readonly DETERMINISTIC=" ledger ledger_model sim "
-
-suites() { cargo test --locked --workspace --no-fail-fast "$@"; }
-
+# These do not depend on real time, so they can take the cores while the other suites wait.
 deterministic_suites() {
-    local name targets=()
-    for name in $DETERMINISTIC; do targets+=(--test "$name"); done
     renice -n 19 -p "$BASHPID" >/dev/null
-    suites "${targets[@]}"
-    scripts/sim.sh --seeds 4 --twice 2
+    # With a test of the root package, cargo takes the features of the whole build, and compiles nothing again.
+    cargo_test --test architecture --test ledger --test ledger_model
+    # The tests outside a module run whole clusters.
+    cargo_test --test sim -- ::
+    scripts/sim.sh --seeds 2 --twice 1
 }
 
-# Cargo cannot exclude a target, so this names all the others.
+# Without the tools, so that a test which needs one fails on every machine until it is marked.
 other_suites() {
-    local name targets=(--lib --bins)
-    for name in $(cargo metadata --no-deps --format-version 1 | grep -oP '"kind":\["test"\][^}]*?"name":"\K[^"]+'); do
-        [[ $DETERMINISTIC == *" $name "* ]] || targets+=(--test "$name")
+    local -x QUORATE_TOOLS=/nonexistent
+    local targets module listed
+    targets=$(targets_except architecture ledger ledger_model sim cluster bench)
+    # shellcheck disable=SC2086 # One word for each flag.
+    cargo_test $targets
+    listed=$(cargo_test --quiet --test cluster -- --list)
+    for module in "${CLUSTER_MODULES[@]}"; do
+        grep -q "^$module::" <<<"$listed" || die "tests/cluster has no module $module"
     done
-    [[ ${targets[*]} == *cluster* ]] || die "cargo metadata does not list the tests"
-    # Without the tools, so that a test which needs one fails on every machine until it is marked.
-    QUORATE_TOOLS=/nonexistent suites "${targets[@]}" && suites --doc
-}
-
-rolling_upgrade() { # COMMIT
-    local released
-    released=$(scripts/build-commit.sh --dev "$1") || return
-    QUORATE_RELEASED_BIN=$released cargo test --workspace --test cluster -- --ignored upgrade::
-}
-
-# Not at nice 19: beside a build, a seed would miss its deadline.
-long_runs() {
-    local code=0
-    nice -n 10 scripts/test-install.sh || code=$?
-    QUORATE_EXTREME_SEED=$seed QUORATE_EXTREME_COMMANDS=10000000 \
-        nice -n 10 cargo test --locked --workspace --test ledger_model -- extremes:: || code=$?
-    # With those of the suites: 200 seeds, 20 of them twice.
-    nice -n 10 scripts/sim.sh --optimised --first "$seed" --seeds 192 --twice 18 || code=$?
-    return "$code"
+    cargo_test --test cluster -- "${CLUSTER_MODULES[@]/%/::}"
 }
 
 step "set-up" set_up_quick
-step "build" suites --no-run
-if [[ -z $full ]]; then
-    export QUORATE_FUZZ_SECONDS=${QUORATE_FUZZ_SECONDS:-1}
-    start_background deterministic_suites
-    check "suites" other_suites
-    check "real kills" scripts/chaos.sh --loopback --seconds 10 --faults kill-leader,kill-follower
-    check "ledger, model, and simulation: 4 seeds, 2 of them twice" await_background
-else
-    export QUORATE_FUZZ_SECONDS=${QUORATE_FUZZ_SECONDS:-60}
-    step "tools" scripts/setup.sh --tests
-    start_background long_runs
-    check "suites" suites -- --include-ignored --skip=on_demand_ --skip=with_tools_
-    check "scripts/check.sh" scripts/check.sh --full
-    check "loss of power" scripts/chaos.sh --power --seconds 20 --faults kill-all,kill-leader,kill-follower
-    # Only that they work: speed is measured by scripts/bench.sh.
-    check "benches" cargo test --workspace --bench ledger --bench events --bench steps
-    check "the rules of released versions" scripts/compare-release.sh
-    for commit in "${RELEASED[@]}"; do check "rolling upgrade from $commit" rolling_upgrade "$commit"; done
-    check "installation, ten million extreme commands, and 192 more seeds" await_background
-    # Last, because its build takes the program's place for a while.
-    check "planted bugs" scripts/planted.sh --quick
-fi
+step "build" cargo_test --no-run
+start_background deterministic_suites
+check "suites" other_suites
+check "real kills" scripts/chaos.sh --loopback --seconds 10 --faults kill-leader,kill-follower
+check "ledger, model, and simulation: 2 seeds, 1 of them twice" await_background
 running=""

@@ -10,9 +10,10 @@ usage() {
     cat <<'HELP'
 usage: scripts/web.sh COMMAND
 
+  install                 install the npm packages
   build                   format the sources and rewrite web/dist, which the program embeds
   check                   prettier, eslint and tsc; fails if web/dist is not what the sources build
-  test [--full] PROGRAM   the tests in Chromium against this quorate; --full adds 100,000 scopes
+  test [--full] PROGRAM   a short test of each page in Chromium, against this quorate; --full runs all tests
   types PROGRAM           rewrite web/src/api/schema.ts from the OpenAPI document of this quorate
   screenshots PROGRAM     every page of the demo into web/build/screenshots, and docs/images/dashboard.png
 
@@ -21,7 +22,7 @@ Chromium is on the PATH.
 
   CHROMIUM=PATH           the browser to use
   QUORATE_WEB_DIST=1      use the files in web/dist instead of those that PROGRAM embeds
-  QUORATE_WEB_ONLY=REGEX  run only the tests whose names match
+  QUORATE_WEB_ONLY=REGEX  run only the tests whose names match; use it with --full
 HELP
 }
 
@@ -66,6 +67,7 @@ take_screenshots() {
 }
 
 case ${1:-} in
+install) install_packages ;;
 build)
     install_packages
     prettier --log-level=warn --write src test ./*.js

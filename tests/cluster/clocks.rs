@@ -111,19 +111,19 @@ async fn survives_a_wrong_start(nodes: u64, majority: &[usize]) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs datefudge; scripts/check.sh runs it"]
+#[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
 async fn with_tools_a_single_node_that_once_started_hours_ahead_serves_right_clocks() {
     survives_a_wrong_start(1, &[0]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs datefudge; scripts/check.sh runs it"]
+#[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
 async fn with_tools_a_majority_that_once_started_hours_ahead_serves_right_clocks() {
     survives_a_wrong_start(3, &[0, 1]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs datefudge; scripts/check.sh runs it"]
+#[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
 async fn with_tools_a_restart_after_a_long_pause_needs_no_operator() {
     let mut cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
     restart(&mut cluster, &[0], Some("+30 days")).await;
@@ -134,7 +134,7 @@ async fn with_tools_a_restart_after_a_long_pause_needs_no_operator() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs datefudge; scripts/check.sh runs it"]
+#[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
 async fn with_tools_an_upgrade_rescues_a_cluster_that_is_locked_out_at_version_12() {
     let mut cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(12).await;
     let client = cluster.client(0);
@@ -172,7 +172,7 @@ async fn with_tools_an_upgrade_rescues_a_cluster_that_is_locked_out_at_version_1
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs datefudge; scripts/check.sh runs it"]
+#[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
 async fn with_tools_the_command_line_works_whatever_its_own_clock_says() {
     // Version 12 refuses the ids of a clock that is behind, too.
     for version in [12, 13] {
@@ -208,7 +208,7 @@ async fn with_tools_the_command_line_works_whatever_its_own_clock_says() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs datefudge; scripts/check.sh runs it"]
+#[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
 async fn with_tools_the_client_replaces_a_refused_id_once_and_never_one_of_unknown_outcome() {
     let mut cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await;
     cluster.nodes[0].kill();

@@ -228,7 +228,7 @@ fn reserve_one() -> v1::ReserveRequest {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs user namespaces; scripts/check.sh runs it"]
+#[ignore = "needs user namespaces; scripts/check.sh cluster runs it"]
 async fn with_tools_a_node_refuses_early_admits_releases_stops_when_its_disk_is_full_and_comes_back() {
     let directory = Directory::new();
     let mut node = Node::new(directory.path(), 1);
@@ -334,7 +334,7 @@ async fn a_node_with_a_damaged_file_does_not_start_and_does_when_the_file_is_as_
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs user namespaces; scripts/check.sh runs it"]
+#[ignore = "needs user namespaces; scripts/check.sh cluster runs it"]
 async fn with_tools_compacting_events_frees_a_nearly_full_disk_without_further_writes() {
     let directory = Directory::new();
     let mut node = Node::new(directory.path(), 1);

@@ -125,7 +125,7 @@ async fn an_export_verifies_in_another_encoding_and_a_change_is_still_found() {
 }
 
 #[tokio::test]
-#[ignore = "needs PyYAML; scripts/check.sh runs it"]
+#[ignore = "needs PyYAML; scripts/check.sh cluster runs it"]
 async fn with_tools_pyyaml_reads_what_we_write_as_we_mean_it() {
     let texts = "no|NO|on|Off|y|null|~||1e3|1_000|0o7|0x1f|017|12:30|2026-01-01|<<|=|.inf|0.10|1.000000000000000000001|\
                  a: b|a #b|- a|it's| a|a |*a|4h|Müller|🦀|\u{85}|\u{2028}|a\n\"b\"\\";

@@ -20,32 +20,32 @@ async fn of_one() -> Cluster {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs grpcio; scripts/check.sh runs it"]
+#[ignore = "needs grpcio; scripts/check.sh cluster runs it"]
 async fn with_tools_python_finds_every_service_and_error_type_by_reflection() {
     python("reflection", &of_one().await.nodes[0], &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs grpcio; scripts/check.sh runs it"]
+#[ignore = "needs grpcio; scripts/check.sh cluster runs it"]
 async fn with_tools_python_reads_the_details_of_every_refusal() {
     python("statuses", &of_one().await.nodes[0], &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs grpcio; scripts/check.sh runs it"]
+#[ignore = "needs grpcio; scripts/check.sh cluster runs it"]
 async fn with_tools_python_sends_gzip() {
     python("gzip", &of_one().await.nodes[0], &[]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs grpcio; scripts/check.sh runs it"]
+#[ignore = "needs grpcio; scripts/check.sh cluster runs it"]
 async fn with_tools_a_watch_outlives_the_calls_that_time_out_while_its_node_is_paused() {
     let cluster = of_one().await;
     python("pause", &cluster.nodes[0], &[&cluster.nodes[0]]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs grpcio; scripts/check.sh runs it"]
+#[ignore = "needs grpcio; scripts/check.sh cluster runs it"]
 async fn with_tools_health_follows_the_quorum_and_the_shutdown() {
     let cluster = Cluster::of_three().await;
     let leader = cluster.leader().await;
@@ -55,7 +55,7 @@ async fn with_tools_health_follows_the_quorum_and_the_shutdown() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs grpcurl; scripts/check.sh runs it"]
+#[ignore = "needs grpcurl; scripts/check.sh cluster runs it"]
 async fn with_tools_grpcurl_needs_no_proto_files() {
     let cluster = of_one().await;
     let address = cluster.nodes[0].client_address();

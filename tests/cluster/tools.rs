@@ -1,5 +1,5 @@
 //! The programs that `scripts/tools.sh` installs. A test that runs one is ignored, and either slow or named
-//! `with_tools_…`, which `scripts/check.sh` runs.
+//! `with_tools_…`, which `scripts/check.sh cluster` runs.
 
 use tokio::process::Command;
 

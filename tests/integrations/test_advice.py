@@ -158,7 +158,7 @@ def random_policies(rng):
     return f"[{{resource: concurrent_gpus, policy: {{{gpus}}}}}, {{resource: cost_usd, policy: {{{', '.join(money)}}}}}]"
 
 
-@pytest.mark.parametrize("trees", [6, pytest.param(100, marks=pytest.mark.full)])
+@pytest.mark.parametrize("trees", [6, 100])
 def test_the_advice_lifts_its_obstacle_in_random_trees(node, tmp_path, trees):
     node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
     followed, plan = Counter(), tmp_path / "plan.yaml"

@@ -4,11 +4,14 @@ import tomllib
 from pathlib import Path
 from typing import Any
 
+import pytest
 import yaml
 from guide import blocks
 from harness import ROOT
 from nodes import execute, isolated_env
 from test_deploy import CHART, GUIDE, IMAGE, WEBHOOK
+
+pytestmark = pytest.mark.gate
 
 
 def by_name(manifests: str) -> dict[str, Any]:

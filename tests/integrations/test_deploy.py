@@ -116,6 +116,7 @@ def a_backup_verifies(folder: Path, env: dict[str, str]) -> None:
     execute(["quorate", "backup", "verify", max(backups)], env)
 
 
+@pytest.mark.gate
 def test_the_chart_passes_lint_and_has_the_version_of_the_program(tmp_path: Path) -> None:
     execute(["helm", "lint", "--strict", CHART, IMAGE, WEBHOOK], isolated_env(tmp_path))
     version = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package"]["version"]
@@ -129,6 +130,7 @@ def test_an_upgrade_keeps_the_installed_volume_sizes(release: Release) -> None:
     assert [claim["spec"]["resources"]["requests"]["storage"] for claim in claims] == ["20Gi", "250Gi"]
 
 
+@pytest.mark.gate
 def test_the_installed_chart_forms_a_closed_cluster(release: Release) -> None:
     release.install()
     pods = [release.node(ordinal) for ordinal in range(3)]
@@ -160,7 +162,6 @@ def test_the_installed_chart_forms_a_closed_cluster(release: Release) -> None:
         assert response.status_code == status
 
 
-@pytest.mark.full
 def test_the_chart_accepts_staff_and_service_accounts(release: Release, network: Network) -> None:
     server, staff = release.server, network.stack.enter_context(start_issuer())
     network.addresses |= {address: address for address in (server.address, staff.address)}
@@ -184,7 +185,6 @@ def test_the_chart_accepts_staff_and_service_accounts(release: Release, network:
         assert (identity["principal"], identity["token_groups"]) == expected
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     ("setting", "message"),
     [
@@ -219,7 +219,6 @@ def test_bad_values_are_explained(tmp_path: Path, setting: str, message: str) ->
     assert message in execute(command, isolated_env(tmp_path), code=1).stderr
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("marker", ["remote", "bucket", "restore"])
 def test_the_values_of_the_guide_install_and_make_restricted_pods(release: Release, marker: str) -> None:
     release.helm("install", CHART, IMAGE, "--create-namespace", "-f-", stdin=blocks(GUIDE, marker)[0])
@@ -238,7 +237,6 @@ def test_the_values_of_the_guide_install_and_make_restricted_pods(release: Relea
         release.server.kubectl("label", "namespace", "ledger", "pod-security.kubernetes.io/enforce-")
 
 
-@pytest.mark.full
 def test_with_existing_secrets_nothing_is_generated(release: Release) -> None:
     secrets = (
         f"--set=tls.existingSecret=a,webhook.existingSecret=b,auth.existingSecret=c,auth.adminTokenHash={'a' * 64}"
@@ -250,7 +248,6 @@ def test_with_existing_secrets_nothing_is_generated(release: Release) -> None:
     release.helm("install", *arguments, "--create-namespace")
 
 
-@pytest.mark.full
 def test_an_upgrade_renews_certificates_and_replaces_a_token_and_a_node_without_restarts(release: Release) -> None:
     release.install()
     pods = release.start()
@@ -302,7 +299,6 @@ def issue_certificates(release: Release) -> None:
         release.server.call("POST", secrets, secret)
 
 
-@pytest.mark.full
 def test_the_secrets_of_cert_manager_form_renew_and_grow_a_cluster_without_restarts(release: Release) -> None:
     server = release.server
     define_kind(server, "cert-manager.io", "Certificate")
@@ -340,7 +336,6 @@ def test_the_secrets_of_cert_manager_form_renew_and_grow_a_cluster_without_resta
     assert "needs its own" in release.helm("upgrade", CHART, IMAGE, "--set=tls.existingSecret=quorate-tls-0", code=1)
 
 
-@pytest.mark.full
 def test_the_job_completes_a_cluster_that_was_left_half_formed(release: Release) -> None:
     release.install()
     for ordinal in range(3):
@@ -350,7 +345,6 @@ def test_the_job_completes_a_cluster_that_was_left_half_formed(release: Release)
     assert json.loads(release.quorate("auth", "whoami"))["principal"] == "admin"
 
 
-@pytest.mark.full
 def test_a_new_install_restores_a_scheduled_backup_once(release: Release) -> None:
     release.install()
     release.helm("upgrade", CHART, IMAGE, "--set=backup.intervalSeconds=1")
@@ -379,7 +373,6 @@ def test_a_new_install_restores_a_scheduled_backup_once(release: Release) -> Non
     release.quorate("scope", "create", "before/after", code=4)
 
 
-@pytest.mark.full
 def test_the_webhook_enforces_a_quota_and_never_blocks_its_own_namespace(release: Release) -> None:
     server = release.server
     release.install()
@@ -434,7 +427,6 @@ def scrape(release: Release, name: str, pod: Pod) -> str:
     return requests.get(url, headers=headers, verify=str(release.ca), timeout=PATIENCE).text
 
 
-@pytest.mark.full
 def test_with_every_option_the_webhook_starts_and_its_alerts_have_their_series(release: Release) -> None:
     server = release.server
     for kind in "ServiceMonitor", "PrometheusRule":
@@ -477,6 +469,7 @@ def start_service(network: Network, name: str, service: Any) -> Container:
     return container
 
 
+@pytest.mark.gate
 def test_the_open_cluster_of_the_compose_file_is_published_on_loopback_only(network: Network) -> None:
     services = compose_services(network)
     assert {port["host_ip"] for service in services.values() for port in service.get("ports", [])} == {"127.0.0.1"}
@@ -484,7 +477,6 @@ def test_the_open_cluster_of_the_compose_file_is_published_on_loopback_only(netw
     assert Path(build["context"], build["dockerfile"]).is_file()
 
 
-@pytest.mark.full
 def test_the_compose_services_form_back_up_are_scraped_and_restart(network: Network) -> None:
     services, env = compose_services(network), isolated_env(network.directory)
 

@@ -90,6 +90,7 @@ def call(nodes: Nodes, *descriptors: dict[str, Any], **more: Any) -> list[str]:
     return [code.removeprefix("CODE_") for code in codes]
 
 
+@pytest.mark.gate
 def test_the_guide_works(tmp_path: Path) -> None:
     with start_nodes(tmp_path / "node", config=RULES) as nodes, ExitStack() as stack:
         envoy = Envoy(nodes, stack)
@@ -419,7 +420,6 @@ def test_a_closed_cluster_confines_envoy_to_its_grant(tmp_path: Path) -> None:
         assert envoy.ask("acme") == 503
 
 
-@pytest.mark.full
 def test_a_failover_admits_no_more_than_the_budget(tmp_path: Path) -> None:
     clients, limit = 8, 600
     answers: list[int | str] = []
@@ -447,7 +447,6 @@ def test_a_failover_admits_no_more_than_the_budget(tmp_path: Path) -> None:
         assert limit - counts[200] <= counts[503] <= 2 * clients, "only calls at the dead node are lost"
 
 
-@pytest.mark.full
 def test_without_a_quorum_the_failure_mode_decides(tmp_path: Path) -> None:
     def denied() -> None:
         assert closed.ask("acme") == opened.ask("acme") == "DENIED"
@@ -466,7 +465,6 @@ def test_without_a_quorum_the_failure_mode_decides(tmp_path: Path) -> None:
         eventually(denied)
 
 
-@pytest.mark.full
 def test_the_benchmark_compares_the_service_with_unary_grpc(tmp_path: Path) -> None:
     flags = "--protocol envoy --realistic --spawn 1 --scopes 10 --clients 2 --count 50"
     output = execute([PROGRAM, "bench", *flags.split(), "--data-dir", tmp_path], isolated_env(tmp_path)).stdout

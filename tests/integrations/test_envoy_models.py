@@ -242,7 +242,7 @@ RARE_CALLS: dict[str, tuple[str, Any, Reply, int]] = {
 }
 
 
-@pytest.mark.parametrize("name", [*CALLS, *(pytest.param(name, marks=pytest.mark.full) for name in RARE_CALLS)])
+@pytest.mark.parametrize("name", [*CALLS, *RARE_CALLS])
 def test_a_model_call_passes_unchanged_and_pays_its_tokens(ledger: Nodes, envoy: Envoy, name: str) -> None:
     target, request, reply, tokens = (CALLS | RARE_CALLS)[name]
     tenant = Tenant(ledger, envoy)
@@ -378,7 +378,6 @@ def test_a_model_call_that_is_refused_pays_nothing_and_gets_no_refund(ledger: No
     eventually(tenant.paid, 32_077)
 
 
-@pytest.mark.full
 def test_a_model_response_beyond_the_buffer_pays_its_prompt(ledger: Nodes, envoy: Envoy) -> None:
     tenant = Tenant(ledger, envoy)
     assert tenant.call(CHAT, PROMPT, Reply({"output": "x" * 2**26}, ending="hang"))[0] == 500

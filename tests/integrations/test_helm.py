@@ -94,7 +94,6 @@ def leftovers(release: Release) -> list[str]:
     return (found + release.server.kubectl("get", "-nledger", "leases", "-oname").stdout).split()
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("helm", [OLDEST, NEWEST])
 def test_a_remote_webhook_joins_and_leaves_a_central_ledger(
     prepare: Prepare, apiserver: ApiServer, control_plane: ControlPlane
@@ -124,7 +123,6 @@ def test_a_remote_webhook_joins_and_leaves_a_central_ledger(
     assert (consumers(central), leftovers(remote)) == ([], ["secret/quorate-ca"])
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(("helm", "queue_first"), [(OLDEST, False), (NEWEST, False), (NEWEST, True)])
 def test_a_release_is_upgraded_uninstalled_and_resumed_around_running_pods(
     prepare: Prepare, control_plane: ControlPlane, queue_first: bool
@@ -159,7 +157,7 @@ def test_a_release_is_upgraded_uninstalled_and_resumed_around_running_pods(
     assert consumers(release) == []
 
 
-@pytest.mark.parametrize("helm", [OLDEST, pytest.param(NEWEST, marks=pytest.mark.full)])
+@pytest.mark.parametrize("helm", [OLDEST, NEWEST])
 def test_the_api_server_sends_the_pod_queue_only_pods_that_opt_in(prepare: Prepare, apiserver: ApiServer) -> None:
     """No replica runs, so a refusal names the first webhook that was called."""
 

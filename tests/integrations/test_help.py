@@ -59,7 +59,6 @@ def test_the_lines_to_try_grant_once(node: Nodes, tmp_path: Path) -> None:
     run_script("\n".join([*lines, f"{lines[-1]}: exit code 3"]), node.env, tmp_path)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("line", BENCHES)
 def test_the_examples_of_bench_run(line: str, node: Nodes, tmp_path: Path) -> None:
     run_script(f"{line} --count 8 --duration 1h --timeout 2m", node.env, tmp_path)

@@ -80,6 +80,7 @@ def host(node: Nodes, tmp_path: Path) -> Host:
     return Host(node, tmp_path / "a")
 
 
+@pytest.mark.gate
 def test_every_start_of_a_guest_is_decided_anew(host: Host) -> None:
     host.qemu("prepare start started")
     assert "no room for 8 vcpus" in host.qemu("prepare", guest=2, code=1)
@@ -91,7 +92,6 @@ def test_every_start_of_a_guest_is_decided_anew(host: Host) -> None:
     assert host.holds() == guests("a", 2)
 
 
-@pytest.mark.full
 def test_a_guest_migrates_under_a_full_quota_with_the_documented_permissions(host: Host, tmp_path: Path) -> None:
     node, target = host.node, Host(host.node, tmp_path / "b")
     node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
@@ -110,14 +110,12 @@ def test_a_guest_migrates_under_a_full_quota_with_the_documented_permissions(hos
     host.qemu("prepare", code=1)
 
 
-@pytest.mark.full
 def test_a_guest_is_counted_once_after_a_crash_or_a_reconnect(host: Host) -> None:
     host.qemu("prepare prepare reconnect")
     host.qemu("reconnect attach", guest=2)
     assert host.holds() == guests("a", 1, 2)
 
 
-@pytest.mark.full
 def test_the_guide_installs_the_hook_where_debians_apparmor_profile_lets_it_run(host: Host, tmp_path: Path) -> None:
     profile = TOOLS.parent / "libvirt/etc/apparmor.d/usr.sbin.libvirtd"
     if not profile.exists():
@@ -142,6 +140,7 @@ def test_the_guide_installs_the_hook_where_debians_apparmor_profile_lets_it_run(
     assert host.holds() == guests("a", 1)
 
 
+@pytest.mark.gate
 def test_a_job_is_counted_over_all_its_nodes_and_again_when_requeued(host: Host) -> None:
     host.slurm("prolog_slurmctld")
     assert "no room" in host.slurm("prolog_slurmctld", job=2, code=1)
@@ -155,7 +154,6 @@ def test_a_job_is_counted_over_all_its_nodes_and_again_when_requeued(host: Host)
     assert list(host.holds()) == ["slurm/hpc/2"]
 
 
-@pytest.mark.full
 def test_gpus_are_counted_on_each_node_even_above_the_limit(host: Host) -> None:
     for name in ("n1", "n2"):
         host.slurm("prolog_slurmd", SLURMD_NODENAME=name, SLURM_JOB_GPUS="0,3")
@@ -163,7 +161,6 @@ def test_gpus_are_counted_on_each_node_even_above_the_limit(host: Host) -> None:
     assert host.holds() == {"slurm/hpc/1/n2": {"concurrent_gpus": "2"}}
 
 
-@pytest.mark.full
 def test_reconcile_repairs_the_holds_of_a_hook(host: Host) -> None:
     small = {"SLURM_JOB_NUM_NODES": "1", "SLURM_JOB_CPUS_PER_NODE": "1"}
     host.set(RESOURCES="vcpus")
@@ -178,7 +175,6 @@ def test_reconcile_repairs_the_holds_of_a_hook(host: Host) -> None:
     assert sorted(host.holds()) == ["slurm/hpc/2", "slurm/hpc/3"]
 
 
-@pytest.mark.full
 def test_a_tls_error_is_no_outage(host: Host) -> None:
     host.set(FAIL="open", TIMEOUT="1s", QUORATE_ENDPOINTS=f"https://{host.node.env['QUORATE_ENDPOINTS']}")
     assert "TLS" in host.slurm("prolog_slurmctld", code=1)
@@ -205,7 +201,6 @@ def test_only_an_outage_fails_open(host: Host) -> None:
     host.qemu("reconnect migrate prepare")
 
 
-@pytest.mark.full
 def test_bad_input_refuses_a_start_but_kills_no_guest_and_drains_no_node(host: Host) -> None:
     assert "domain XML" in host.qemu("prepare", code=1, xml="<domain")
     assert "not like" in host.slurm("prolog_slurmctld", code=1, SLURM_JOB_CPUS_PER_NODE="many")
@@ -221,7 +216,6 @@ def test_bad_input_refuses_a_start_but_kills_no_guest_and_drains_no_node(host: H
     assert host.holds() == {}
 
 
-@pytest.mark.full
 def test_a_job_without_an_account_is_charged_to_the_configured_scope(host: Host) -> None:
     host.set(SCOPE="acme/ml")
     host.slurm("prolog_slurmctld", SLURM_JOB_ACCOUNT="(null)")

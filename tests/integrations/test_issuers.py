@@ -26,6 +26,7 @@ def redeem(node: Nodes, status: int = 200) -> Any:
     return call("POST", f"{node.api}/auth/sign-in", grant, status=status).json()
 
 
+@pytest.mark.gate
 def test_no_issuer_has_the_subjects_or_groups_of_another(closed: Start, issuer: Issuer) -> None:
     with start_issuer() as ci, start_issuer() as lab:
         node = closed(issuer.section() + ci.section("oidc_issuers.ci") + lab.section("oidc_issuers.lab"))
@@ -162,7 +163,6 @@ def test_the_error_of_the_provider_is_shown_and_its_outage_is_no_rejection(close
     assert redeem(node, 503)["reason"] == "PROVIDER_UNAVAILABLE"
 
 
-@pytest.mark.full
 def test_a_provider_may_be_slow(closed: Start, issuer: Issuer) -> None:
     issuer.delay_seconds = {"/keys": 4, "/token": 10}
     node = closed(issuer.section(client_id="web"))

@@ -5,6 +5,7 @@ import re
 import shutil
 from pathlib import Path
 
+import pytest
 import yaml
 from cryptography import x509
 from guide import run_guide, run_script
@@ -18,6 +19,7 @@ def guide_block(containing: str) -> str:
     return next(block for block in found if containing in block)
 
 
+@pytest.mark.gate
 def test_namespaces_share_a_quota_from_admission_to_release(kube: Kube, node: Nodes) -> None:
     set_quotas(node, "acme", vcpus=4)
     set_quotas(node, "acme/web")

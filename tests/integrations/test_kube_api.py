@@ -46,7 +46,6 @@ def test_a_replica_whose_token_is_refused_admits_nothing(kube: Kube, node: Nodes
     settles(node, vcpus=1)
 
 
-@pytest.mark.full
 def test_a_pod_that_runs_unseen_keeps_its_hold(kube: Kube, node: Nodes) -> None:
     def renewed_past_its_ttl() -> None:
         assert len(events(node, "--kind", "renewed")) >= 6
@@ -66,7 +65,6 @@ def test_a_pod_that_runs_unseen_keeps_its_hold(kube: Kube, node: Nodes) -> None:
     assert len(events(node, "--kind", "reserved")) == 2
 
 
-@pytest.mark.full
 def test_a_rotated_ca_stops_admission_until_its_file_follows(node: Nodes, tmp_path: Path) -> None:
     with start_apiserver(tmp_path) as server, prepare_kube(server, node) as kube:
         trusted = shutil.copy(server.authority.path, tmp_path / "trusted.crt")
@@ -145,7 +143,6 @@ def test_adoption_reads_no_single_pod_and_obeys_retry_after(kube: Kube, node: No
         assert repeated - refused >= 3
 
 
-@pytest.mark.full
 def test_a_replica_whose_cache_lags_repairs_nothing(kube: Kube, node: Nodes) -> None:
     namespace = kube.namespace()
     gone = namespace.create(pod("1"))
@@ -163,7 +160,6 @@ def test_a_replica_whose_cache_lags_repairs_nothing(kube: Kube, node: Nodes) -> 
         assert usage(node) == ("2", "0")
 
 
-@pytest.mark.full
 def test_an_unusable_kubeconfig_is_refused_without_showing_its_token(kube: Kube, node: Nodes) -> None:
     intact = kube.kubeconfig.read_text()
     token = json.loads(intact)["users"][0]["user"]["token"]

@@ -12,8 +12,6 @@ from harness import eventually
 from kube_setup import Kube, Namespace, events, holds, manifest, pod, prepare_kube, refusal, set_quotas, settles, usage
 from nodes import Nodes
 
-pytestmark = pytest.mark.full
-
 LIMIT = 40
 # Longer than the outages here, as the guide demands.
 TTL = "--admission-ttl=20s"

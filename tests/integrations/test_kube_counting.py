@@ -4,12 +4,9 @@ import json
 import secrets
 from pathlib import Path
 
-import pytest
 from harness import eventually
 from kube_setup import SCOPE, Kube, Object, container, holds, manifest, pod, refusal, set_quotas, settles, usage
 from nodes import Nodes
-
-pytestmark = pytest.mark.full
 
 
 def limited(limits: Object, **metadata: object) -> Object:

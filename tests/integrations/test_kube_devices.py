@@ -28,7 +28,6 @@ def install_devices(kube):
         kube.stack.callback(kube.server.call, "DELETE", f"/apis/{DRA}/{plural}/{CLASS}")
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("kind", ["job", "group"])
 def test_pods_with_claim_templates_start_all_or_none(live_kube, node, kind):
     pool = Pool(node)
@@ -86,7 +85,6 @@ def test_a_plain_pod_counts_under_each_type_that_it_could_get_and_then_under_tha
         settles(node, "pool", h100=0, a100=4)
 
 
-@pytest.mark.full
 def test_the_granted_type_sets_the_node_selector(live_kube, node):
     pool, vision = connect_with_types(live_kube, h100=2, a100=2)
     pinned = gpu_pod(2) | {"spec": pod_spec(2) | {"nodeSelector": {"model": "H"}}}
@@ -178,7 +176,6 @@ def test_a_service_with_a_booking_gets_a_type_with_room(live_kube, node, is_queu
     assert pool.peak() == 4
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("is_queued", [True, False], ids=["queued", "plain"])
 def test_a_replica_takes_the_standby_that_is_in_the_way_of_its_draw(live_kube, node, is_queued):
     _, vision = connect_with_nodes(live_kube, h100=2, a100=0)
@@ -195,7 +192,6 @@ def test_a_replica_takes_the_standby_that_is_in_the_way_of_its_draw(live_kube, n
     assert waiter.status().startswith("Queued")
 
 
-@pytest.mark.full
 def test_a_plain_pod_stays_open_if_each_type_has_room_and_reclaims_for_one_if_none_has(live_kube, node):
     _, vision = connect_with_nodes(live_kube, h100=2, a100=0)
     register(live_kube, "gpu-types-webhook.yaml")
@@ -260,7 +256,6 @@ def test_a_pod_gets_no_type_whose_nodes_it_rejects(live_kube, node):
     assert pool.forced() == []
 
 
-@pytest.mark.full
 def test_a_pod_that_accepts_only_a_type_without_a_quota_is_pinned_to_it(live_kube, node):
     node.run("resource", "register", "h100", "--unit", "count", "--kind", "capacity")
     _, vision = connect_with_nodes(live_kube, a100=8)
@@ -268,7 +263,6 @@ def test_a_pod_that_accepts_only_a_type_without_a_quota_is_pinned_to_it(live_kub
     becomes(lambda: [pod["spec"]["nodeSelector"]["model"] for pod in vision.pods("Running")], ["H"])
 
 
-@pytest.mark.full
 def test_a_rollout_over_two_types_keeps_the_room_of_both(live_kube, node):
     pool, vision = connect_with_nodes(live_kube, h100=2, a100=0)
     register(live_kube, "gpu-types-webhook.yaml")

@@ -189,7 +189,6 @@ def random_pod(dice: random.Random) -> Object:
     )
 
 
-@pytest.mark.full
 def test_random_pods_agree_in_every_quota_scope(both: Both, control_plane: ControlPlane) -> None:
     more = ["requests.nvidia.com/gpu", "requests.hugepages-2Mi", "requests.ephemeral-storage"]
     names = {suffix: COMPUTE for suffix in SCOPES if "Volume" not in suffix}
@@ -206,7 +205,6 @@ def test_random_pods_agree_in_every_quota_scope(both: Both, control_plane: Contr
     both.agree({"pods@Terminating": 40, "pods@NotTerminating": 0})
 
 
-@pytest.mark.full
 def test_entering_a_quota_scope_needs_room(both: Both) -> None:
     both.start({"@Terminating": ["pods"]})
     both.limit("pods@Terminating", 0)
@@ -214,7 +212,7 @@ def test_entering_a_quota_scope_needs_room(both: Both) -> None:
     assert "no room for 1 pods@Terminating" in refusal(both.kube.server.call("PATCH", path, deadline, check=False))
 
 
-@pytest.mark.parametrize("is_sidecar", [False, pytest.param(True, marks=pytest.mark.full)])
+@pytest.mark.parametrize("is_sidecar", [False, True])
 def test_a_resize_agrees_in_every_state(both: Both, is_sidecar: bool) -> None:
     field = "initContainer" if is_sidecar else "container"
 
@@ -253,7 +251,6 @@ def test_a_resize_agrees_in_every_state(both: Both, is_sidecar: bool) -> None:
     assert "no room for 4 vcpus" in refusal(resize(5))
 
 
-@pytest.mark.full
 def test_a_deleted_pod_counts_until_it_is_past_its_grace(both: Both) -> None:
     both.start({"": ["requests.cpu", "count/pods"]})
     kept = pod("4", finalizers=["example.com/wait"])
@@ -265,7 +262,6 @@ def test_a_deleted_pod_counts_until_it_is_past_its_grace(both: Both) -> None:
     both.agree({"requests.cpu": 1, "count/pods": 2})
 
 
-@pytest.mark.full
 def test_device_claims_agree(both: Both) -> None:
     both.kube.count(CLAIMS)
     both.start({"": [GPUS, NICS, f"count/{CLAIMS}"]})
@@ -276,7 +272,6 @@ def test_device_claims_agree(both: Both) -> None:
     both.agree({GPUS: 7, NICS: 33, f"count/{CLAIMS}": 3})
 
 
-@pytest.mark.full
 def test_volume_claims_and_services_agree(both: Both) -> None:
     def claim(size: str, **spec: str) -> str:
         sized = {"accessModes": ["ReadWriteOnce"], "resources": {"requests": {"storage": size}}}
@@ -296,7 +291,7 @@ def test_volume_claims_and_services_agree(both: Both) -> None:
     both.agree({"requests.storage@VolumeAttributesClass/gold": 10**10, "services.nodeports": 5})
 
 
-@pytest.mark.parametrize("setting", ["warn", pytest.param("refuse", marks=pytest.mark.full)])
+@pytest.mark.parametrize("setting", ["warn", "refuse"])
 def test_a_pod_without_requests_gets_the_message_of_a_resource_quota(both: Both, setting: str) -> None:
     flags = [] if setting == "warn" else [f"--missing-requests={setting}"]
     both.start({"": ["requests.cpu"], "@Terminating": ["limits.memory"]}, *flags)

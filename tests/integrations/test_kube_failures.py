@@ -9,8 +9,6 @@ from harness import eventually
 from kube_setup import Kube, events, holds, manifest, pod, prepare_kube, refusal, set_quotas, settles, usage
 from nodes import Nodes
 
-pytestmark = pytest.mark.full
-
 
 @pytest.fixture(autouse=True)
 def quota(node: Nodes) -> None:

@@ -56,7 +56,6 @@ def test_a_job_grows_without_losing_a_pod(pool, vision, node):
     assert pool.peak() == 4
 
 
-@pytest.mark.full
 def test_a_job_keeps_its_place_when_defaults_enlarge_its_pods(pool, vision, node):
     node.run("quota", "set", "pool", "vcpus", "100")
     blocker = vision.create(gpu_pod(4))
@@ -71,7 +70,6 @@ def test_a_job_keeps_its_place_when_defaults_enlarge_its_pods(pool, vision, node
     settles(node, "pool", vcpus=6)
 
 
-@pytest.mark.full
 def test_a_job_over_a_new_quota_recovers_when_that_is_raised(pool, vision, node):
     job = Job(vision, gang(2, 1, {"completions": 9}))
     job.runs(2)
@@ -91,7 +89,6 @@ def test_a_job_over_a_new_quota_recovers_when_that_is_raised(pool, vision, node)
     assert before < running(vision)
 
 
-@pytest.mark.full
 def test_an_exhausted_budget_starts_no_further_pod(pool, vision, node):
     node.run("quota", "set", "pool", "cost_usd", "10")
     node.run("price", "set", GPUS, "1", "--per", "hour")
@@ -108,7 +105,6 @@ def test_an_exhausted_budget_starts_no_further_pod(pool, vision, node):
     job.runs(2)
 
 
-@pytest.mark.full
 def test_indexes_that_have_failed_for_good_keep_no_room(pool, vision):
     spec = {"completionMode": "Indexed", "backoffLimitPerIndex": 0, "backoffLimit": None}
     job = Job(vision, gang(4, 2, spec, preemptible=True))
@@ -119,7 +115,6 @@ def test_indexes_that_have_failed_for_good_keep_no_room(pool, vision):
     pool.uses(2)
 
 
-@pytest.mark.full
 def test_a_job_with_a_deadline_needs_no_room_beside_later_bookings(pool, vision, node):
     for team in ("vision", "speech"):
         node.run("quota", "set", f"pool/{team}", GPUS, "inherit", "--guarantee", "0")
@@ -130,7 +125,6 @@ def test_a_job_with_a_deadline_needs_no_room_beside_later_bookings(pool, vision,
     Job(vision, gang(2, 4, {"activeDeadlineSeconds": 600}, booking=booking)).runs(2)
 
 
-@pytest.mark.full
 def test_a_job_stops_at_the_max_run_of_its_quota(pool, vision, node):
     node.run("quota", "set", "pool", GPUS, "8", "--max-run", "10s")
     Job(vision, gang(1, 4, {"activeDeadlineSeconds": 600})).shows("Admitted")

@@ -137,7 +137,6 @@ def test_reclaimed_room_passes_on_only_when_the_pods_are_gone(
     assert (pool.peak(), pool.forced()) == (LIMIT, [])
 
 
-@pytest.mark.full
 def test_orphans_keep_the_hold_until_it_is_reclaimed(pool: Pool, vision: Namespace, speech: Namespace) -> None:
     pool.nodes.run("quota", "set", "pool", GPUS, "8", "--notice", "1s")
     borrower = Job(vision, gang(2, 4, preemptible=True))
@@ -151,7 +150,6 @@ def test_orphans_keep_the_hold_until_it_is_reclaimed(pool: Pool, vision: Namespa
     assert (borrower.pods(), pool.peak(), pool.forced()) == ([], LIMIT, [])
 
 
-@pytest.mark.full
 def test_a_job_that_cannot_be_patched_is_still_reclaimed(pool: Pool, vision: Namespace, speech: Namespace) -> None:
     pool.nodes.run("quota", "set", "pool", GPUS, "8", "--notice", "0s")
     borrower = Job(vision, gang(2, 4, preemptible=True))
@@ -163,7 +161,6 @@ def test_a_job_that_cannot_be_patched_is_still_reclaimed(pool: Pool, vision: Nam
     assert (borrower.read()["spec"]["suspend"], borrower.pods(), pool.peak()) == (False, [], LIMIT)
 
 
-@pytest.mark.full
 def test_a_pod_that_leaves_its_job_keeps_its_slot(pool: Pool, vision: Namespace) -> None:
     job = Job(vision, gang(1, 4))
     job.runs(1)
@@ -173,7 +170,6 @@ def test_a_pod_that_leaves_its_job_keeps_its_slot(pool: Pool, vision: Namespace)
     assert (len(vision.pods()), pool.peak()) == (1, 4)
 
 
-@pytest.mark.full
 def test_replicas_hand_out_each_slot_once(pool: Pool, vision: Namespace, speech: Namespace, live_kube: Kube) -> None:
     # The API server refuses the Job's own pods before the webhook, so its slots stay free.
     job = Job(vision, gang(4, 1, {"template": {"spec": pod_spec(1) | {"runtimeClassName": "absent"}}}))
@@ -200,7 +196,6 @@ def test_replicas_hand_out_each_slot_once(pool: Pool, vision: Namespace, speech:
     assert release["log_time_ms"] >= max(deadlines), "an admitted pod could still have been stored"
 
 
-@pytest.mark.full
 def test_priority_orders_the_queue_and_can_change(pool: Pool, vision: Namespace) -> None:
     running = Job(vision, gang(1, 4))
     running.runs(1)
@@ -216,7 +211,6 @@ def test_priority_orders_the_queue_and_can_change(pool: Pool, vision: Namespace)
     pool.uses(0)
 
 
-@pytest.mark.full
 def test_slots_are_reused_and_the_hold_shrinks(pool: Pool, vision: Namespace, node: Nodes) -> None:
     node.run("resource", "register", "count/pods", "--unit", "count", "--kind", "capacity")
     node.run("quota", "set", "pool", "count/pods", "10")
@@ -231,7 +225,6 @@ def test_slots_are_reused_and_the_hold_shrinks(pool: Pool, vision: Namespace, no
     assert "FailedCreate" not in vision.server.call("GET", f"{vision.path}/events").text
 
 
-@pytest.mark.full
 def test_a_job_queues_again_with_the_real_size_of_its_pods(pool: Pool, vision: Namespace, node: Nodes) -> None:
     node.run("quota", "set", "pool", "vcpus", "5")
     vision.create(manifest("LimitRange", {"limits": [{"type": "Container", "defaultRequest": {"cpu": "3"}}]}))
@@ -244,7 +237,6 @@ def test_a_job_queues_again_with_the_real_size_of_its_pods(pool: Pool, vision: N
     assert (len(pool.holds()), pool.forced()) == (1, [])
 
 
-@pytest.mark.full
 def test_a_new_quota_stops_the_next_pod_of_an_admitted_job(pool: Pool, vision: Namespace, node: Nodes) -> None:
     template = {"spec": pod_spec(1)}
     template["spec"]["containers"][0]["resources"]["requests"] = {"cpu": "3"}
@@ -263,7 +255,6 @@ def test_a_new_quota_stops_the_next_pod_of_an_admitted_job(pool: Pool, vision: N
     becomes(pool.holds, [])
 
 
-@pytest.mark.full
 def test_a_wrong_setup_fails_at_the_start(live_kube: Kube, node: Nodes) -> None:
     for namespace, message in [("absent", "there is no such namespace"), ("default", "jobs-rbac.yaml")]:
         result = node.run(*live_kube.arguments(), f"--queue-jobs={namespace}", code=None)
@@ -271,7 +262,6 @@ def test_a_wrong_setup_fails_at_the_start(live_kube: Kube, node: Nodes) -> None:
         assert message in result.stderr
 
 
-@pytest.mark.full
 def test_jobs_of_others_are_left_alone(pool: Pool, vision: Namespace, live_kube: Kube) -> None:
     paused = Job(vision, gang(1, 2, {"suspend": True}))
     of_kueue = gang(1, 1)
@@ -294,7 +284,6 @@ def test_jobs_of_others_are_left_alone(pool: Pool, vision: Namespace, live_kube:
     becomes(lambda: len(pool.holds()), 1)
 
 
-@pytest.mark.full
 def test_bad_input_is_explained(vision: Namespace, live_kube: Kube) -> None:
     for body, message in [
         (gang(1, 1, priority="high"), 'quorate.io/priority: "high" is not a 32-bit integer'),
@@ -311,7 +300,6 @@ def test_bad_input_is_explained(vision: Namespace, live_kube: Kube) -> None:
     Job(vision, gang(1, 1, booking=999)).shows("Blocked: .*booking")
 
 
-@pytest.mark.full
 def test_jobs_and_plain_pods_draw_on_a_booking(pool: Pool, vision: Namespace, speech: Namespace) -> None:
     pool.nodes.run("booking", "create", f"pool/vision:{GPUS}=4", "--until", "+1h")
     booking = pool.nodes.json("booking", "list")["bookings"][0]["booking_id"]
@@ -326,7 +314,6 @@ def test_jobs_and_plain_pods_draw_on_a_booking(pool: Pool, vision: Namespace, sp
     assert (pool.peak(), pool.forced()) == (4, [])
 
 
-@pytest.mark.full
 def test_cost_starts_with_the_first_scheduled_pod(pool: Pool, vision: Namespace, node: Nodes) -> None:
     node.run("quota", "set", "pool", "cost_usd", "1000")
     node.run("price", "set", GPUS, "2", "--per", "hour")
@@ -338,7 +325,6 @@ def test_cost_starts_with_the_first_scheduled_pod(pool: Pool, vision: Namespace,
     becomes(lambda: [(found["hold_id"], found["defer_cost"]) for found in pool.holds()], [(hold["hold_id"], False)])
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("lost", ["hold", "record", "scope"])
 def test_a_job_that_loses_its_grant_stays_counted_and_queues_again(
     pool: Pool, vision: Namespace, control_plane: ControlPlane, lost: str
@@ -361,7 +347,6 @@ def test_a_job_that_loses_its_grant_stays_counted_and_queues_again(
     assert pool.peak() == 4
 
 
-@pytest.mark.full
 def test_pods_that_passed_without_the_webhooks_are_counted(pool: Pool, vision: Namespace, live_kube: Kube) -> None:
     job = Job(vision, gang(3, 4))
     job.shows("Blocked")
@@ -381,7 +366,6 @@ def test_pods_that_passed_without_the_webhooks_are_counted(pool: Pool, vision: N
     assert pool.peak() == 13
 
 
-@pytest.mark.full
 def test_admitted_jobs_run_on_while_the_ledger_is_down(pool: Pool, vision: Namespace, node: Nodes) -> None:
     admitted = Job(vision, gang(1, 2, {"completions": 2}))
     admitted.runs(1)
@@ -395,7 +379,6 @@ def test_admitted_jobs_run_on_while_the_ledger_is_down(pool: Pool, vision: Names
     pool.uses(4)
 
 
-@pytest.mark.full
 def test_a_job_outlasts_a_rename_and_a_mistyped_scope(pool: Pool, vision: Namespace, node: Nodes) -> None:
     job = Job(vision, gang(3, 1))
     job.runs(3)

@@ -15,8 +15,6 @@ from kubelet import path_of
 from nodes import start_nodes
 from queued_jobs import LIMIT, Job, Pool, becomes, gang, records
 
-pytestmark = pytest.mark.full
-
 
 @pytest.fixture(scope="module")
 def second_plane(tmp_path_factory: pytest.TempPathFactory) -> Iterator[ControlPlane]:

@@ -80,7 +80,6 @@ def test_retries_that_fail_after_admission_leave_room_for_a_scale_up(live_kube: 
     eventually(scaled)
 
 
-@pytest.mark.full
 def test_an_owner_is_admitted_again_once_its_failed_admissions_expire(kube: Kube, node: Nodes) -> None:
     set_quotas(node, "acme", vcpus=100)
     namespace, none = kube.namespace(), {"pods": "0"}
@@ -98,7 +97,6 @@ def test_an_owner_is_admitted_again_once_its_failed_admissions_expire(kube: Kube
     settles(node, vcpus=100)
 
 
-@pytest.mark.full
 def test_an_outage_fails_open_for_all_pods_of_an_owner(kube: Kube, node: Nodes) -> None:
     set_quotas(node, "acme", vcpus=100)
     namespace = kube.namespace()
@@ -133,7 +131,7 @@ def test_cost_starts_when_a_pod_is_scheduled(live_kube: Kube, node: Nodes) -> No
     eventually(costs, "40")
 
 
-@pytest.mark.parametrize("policies", [POLICIES[:1], pytest.param(POLICIES[1:], marks=pytest.mark.full)])
+@pytest.mark.parametrize("policies", [POLICIES[:1], POLICIES[1:]])
 def test_no_policy_keeps_out_a_pod_that_fits(kube: Kube, node: Nodes, policies: list[str]) -> None:
     set_quotas(node, "acme", vcpus=1000)
     node.run("price", "set", "vcpus", "1", "--per", "hour")
@@ -152,7 +150,6 @@ def test_no_policy_keeps_out_a_pod_that_fits(kube: Kube, node: Nodes, policies: 
     assert [hold["expires_at_ms"] for hold in holds(node)] == [0] * 2 * len(policies)
 
 
-@pytest.mark.full
 def test_a_role_without_force_still_admits(kube: Kube, node: Nodes) -> None:
     set_quotas(node, "acme", vcpus=4)
     node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
@@ -162,7 +159,6 @@ def test_a_role_without_force_still_admits(kube: Kube, node: Nodes) -> None:
     settles(node, vcpus=1)
 
 
-@pytest.mark.full
 def test_a_namespace_mapped_to_a_missing_scope_keeps_its_holds(kube: Kube, node: Nodes) -> None:
     set_quotas(node, "acme", vcpus=4)
     mistyped, other = kube.namespace(), kube.namespace(None)

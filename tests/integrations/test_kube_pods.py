@@ -82,7 +82,6 @@ def test_a_drained_pod_comes_back_beside_borrowers(pool, vision, speech, metadat
     assert (pool.peak(), running(vision)) == (LIMIT, borrowers)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
 @pytest.mark.parametrize("guarantee", ["4", "0"])
 def test_a_replacement_passes_a_job_that_needs_the_whole_pool(pool, vision, speech, node, metadata, guarantee):
@@ -97,7 +96,6 @@ def test_a_replacement_passes_a_job_that_needs_the_whole_pool(pool, vision, spee
     pool.uses(2)
 
 
-@pytest.mark.full
 def test_a_namespace_queues_its_pods_except_those_of_queued_jobs(pool, vision):
     vision.server.call("PATCH", vision.path, {"metadata": {"labels": {QUEUE: "true"}}})
     becomes(lambda: "schedulingGates" in vision.try_create(gpu_pod(1), "?dryRun=All").json()["spec"], True)
@@ -111,13 +109,11 @@ def test_a_namespace_queues_its_pods_except_those_of_queued_jobs(pool, vision):
     becomes(lambda: len(pool.holds()), 2)
 
 
-@pytest.mark.full
 def test_a_job_that_gets_its_label_from_its_template_gets_its_terms_too(pool, vision):
     Job(vision, plain_job(2, 4, queued(preemptible=True))).runs(2)
     assert [hold["consumer"] for hold in pool.holds()] == ["kube-jobs/eu"]
 
 
-@pytest.mark.full
 def test_a_group_grows_and_replaces_without_a_restart(pool, vision, live_kube):
     with prepare_kube(live_kube.server, pool.nodes) as second:
         second.start(*pool.flags)
@@ -133,7 +129,6 @@ def test_a_group_grows_and_replaces_without_a_restart(pool, vision, live_kube):
         assert (pool.peak(), pool.forced()) == (4, [])
 
 
-@pytest.mark.full
 def test_a_pod_that_succeeds_passes_nothing_on(pool, vision):
     job = Job(vision, plain_job(1, 4, queued(1), completions=2))
     job.runs(1)
@@ -143,7 +138,6 @@ def test_a_pod_that_succeeds_passes_nothing_on(pool, vision):
     becomes(lambda: running(vision), {other})
 
 
-@pytest.mark.full
 def test_the_last_pod_of_a_group_starts_alone(pool, vision):
     job = Job(vision, plain_job(2, 2, queued(2), completions=3))
     job.runs(2)
@@ -151,7 +145,6 @@ def test_the_last_pod_of_a_group_starts_alone(pool, vision):
     job.runs(1)
 
 
-@pytest.mark.full
 def test_a_replacement_preempts_nobody_while_its_predecessor_terminates(pool, vision, speech):
     speech.create(deployment(1, 2, queued()))
     runs(speech, 1)
@@ -164,7 +157,6 @@ def test_a_replacement_preempts_nobody_while_its_predecessor_terminates(pool, vi
     assert running(vision) == before
 
 
-@pytest.mark.full
 def test_a_plain_pod_reclaims_from_its_own_team_for_its_own_workload(pool, speech):
     Job(speech, gang(1, 8, preemptible=True)).runs(1)
     owner = {"apiVersion": "example.com/v1", "kind": "Server", "name": "one", "uid": "one", "controller": True}
@@ -175,7 +167,6 @@ def test_a_plain_pod_reclaims_from_its_own_team_for_its_own_workload(pool, speec
     pool.uses(2)
 
 
-@pytest.mark.full
 def test_a_serving_group_that_is_rolled_and_scaled_down_keeps_its_replicas(pool, vision):
     path = vision.create(deployment(3, 1, queued(3, preemptible=True)))
     runs(vision, 3)
@@ -187,7 +178,6 @@ def test_a_serving_group_that_is_rolled_and_scaled_down_keeps_its_replicas(pool,
     runs(vision, 2)
 
 
-@pytest.mark.full
 def test_overlapping_runs_of_a_cron_job_are_separate_groups(pool, vision):
     spec = {"schedule": "@daily", "suspend": True, "jobTemplate": {"spec": plain_job(3, 1, queued(3))["spec"]}}
     vision.create({"apiVersion": "batch/v1", "kind": "CronJob", "metadata": {"name": "daily"}, "spec": spec})
@@ -197,7 +187,6 @@ def test_overlapping_runs_of_a_cron_job_are_separate_groups(pool, vision):
     waits(vision, 3, "Queued: .*requested 3")
 
 
-@pytest.mark.full
 def test_a_pod_with_a_deadline_runs_in_its_booking(pool, vision, node):
     node.run("booking", "create", f"pool/vision:{GPUS}=4", "--until", "+1h")
     booking = node.json("booking", "list")["bookings"][0]["booking_id"]
@@ -237,7 +226,6 @@ def borrow_under(pool, vision, live_kube, group, kind, top_spec):
     return top
 
 
-@pytest.mark.full
 def test_reclaim_does_not_suspend_a_ray_job_that_would_fail(pool, vision, speech, live_kube):
     top = borrow_under(pool, vision, live_kube, "ray.io", "RayJob", {"shutdownAfterJobFinishes": False})
     speech.create(gpu_pod(4, **queued()))
@@ -245,7 +233,6 @@ def test_reclaim_does_not_suspend_a_ray_job_that_would_fail(pool, vision, speech
     assert vision.server.call("GET", top).json()["spec"] == {"shutdownAfterJobFinishes": False}
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(("group", "kind"), [("jobset.x-k8s.io", "JobSet"), ("kubeflow.org", "PyTorchJob")])
 def test_reclaim_suspends_the_top_owner_and_deletes_what_it_leaves(pool, vision, speech, live_kube, group, kind):
     server, top = vision.server, borrow_under(pool, vision, live_kube, group, kind, {})
@@ -255,7 +242,6 @@ def test_reclaim_suspends_the_top_owner_and_deletes_what_it_leaves(pool, vision,
     runs(speech, 1)
 
 
-@pytest.mark.full
 def test_pods_run_on_through_a_notice_that_is_withdrawn(pool, vision, speech):
     path = vision.create(gpu_pod(8, **queued(preemptible=True)))
     runs(vision, 1)
@@ -270,7 +256,6 @@ def test_pods_run_on_through_a_notice_that_is_withdrawn(pool, vision, speech):
     assert running(vision) == {path}
 
 
-@pytest.mark.full
 def test_pods_outlast_their_record(pool, vision):
     path = vision.create(gpu_pod(4, **queued()))
     runs(vision, 1)
@@ -282,7 +267,6 @@ def test_pods_outlast_their_record(pool, vision):
     pool.uses(1)
 
 
-@pytest.mark.full
 def test_bad_input_is_explained(pool, vision, node):
     for metadata, message in [
         (queued(1001), "not a number from 1 to 1000"),
@@ -306,7 +290,6 @@ def test_bad_input_is_explained(pool, vision, node):
     runs(vision, 1)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("kind", ["job", "group"])
 def test_a_gang_that_does_not_become_ready_gives_its_room_back(live_kube, node, kind):
     pool = Pool(node)

@@ -259,7 +259,6 @@ def test_random_steps_keep_the_promises(live_kube):
     run(live_kube, int(os.environ.get("QUORATE_KUBE_SEED", "1")), len(STEPS))
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("offset", range(4))
 def test_longer_runs_keep_the_promises(live_kube, offset):
     run(live_kube, int(os.environ.get("QUORATE_TEST_SEED", "2")) + offset, 2 * len(STEPS))

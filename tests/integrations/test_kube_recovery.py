@@ -44,7 +44,7 @@ def test_a_restore_stops_no_pod_and_a_release_does(pool, live_kube, node, tmp_pa
     becomes(lambda: stopped & {pod["metadata"]["uid"] for pod in job.pods()}, set())
 
 
-@pytest.mark.parametrize("flavor", ["job", pytest.param("pods", marks=pytest.mark.full)])
+@pytest.mark.parametrize("flavor", ["job", "pods"])
 def test_a_preempted_pod_on_a_lost_node_passes_its_room_on(pool, live_kube, node, flavor):
     vision, speech = live_kube.namespace("pool/vision"), live_kube.namespace("pool/speech")
     node.run("quota", "set", "pool", GPUS, "8", "--notice", "0s")

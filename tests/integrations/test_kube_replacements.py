@@ -71,7 +71,6 @@ def is_replaced(vision, before, count=4):
     becomes(read, (count, set()))
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     ("node", "metadata", "strategy"),
     [
@@ -98,7 +97,6 @@ def test_a_rollout_keeps_its_room_and_scaling_down_returns_it(live_kube, metadat
     assert standbys(pool) == []
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
 @pytest.mark.parametrize("node", [None, 15], ids=["newest", "version 15"], indirect=True)
 def test_a_rollout_that_adds_memory_keeps_its_gpus(live_kube, node, metadata):
@@ -122,7 +120,7 @@ def draws(node, booking):
 
 
 @pytest.mark.parametrize("is_queued", [True, False], ids=["queued", "plain"])
-@pytest.mark.parametrize("is_over", [True, pytest.param(False, marks=pytest.mark.full)], ids=["over", "used up"])
+@pytest.mark.parametrize("is_over", [True, False], ids=["over", "used up"])
 def test_a_rollout_keeps_the_room_that_its_booking_does_not_give(live_kube, node, is_queued, is_over):
     pool, vision = connect(live_kube)
     gpus = 4 if is_over else 2
@@ -157,7 +155,7 @@ def test_a_new_service_waits_for_its_booking_to_open(live_kube, node, is_queued)
 
 
 @pytest.mark.parametrize("is_queued", [True, False], ids=["queued", "plain"])
-@pytest.mark.parametrize("is_repeated", [False, pytest.param(True, marks=pytest.mark.full)], ids=["ended", "between"])
+@pytest.mark.parametrize("is_repeated", [False, True], ids=["ended", "between"])
 def test_a_service_outlives_its_booking(live_kube, node, is_queued, is_repeated):
     pool, vision = connect(live_kube)
     window = ["--until", "+10s", "--repeat", "daily", "--count", "2"] if is_repeated else ["--until", "+1h"]
@@ -200,7 +198,6 @@ def resize(namespace, path, replicas, gpus):
     namespace.server.call("PATCH", path, {"spec": {"replicas": replicas, "template": template}})
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
 def test_fewer_and_larger_pods_keep_the_room(live_kube, metadata):
     pool, vision = connect(live_kube)
@@ -222,7 +219,6 @@ def test_a_rollout_that_can_never_fit_keeps_the_room_for_its_rollback(live_kube)
     assert job.status().startswith("Queued")
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
 def test_a_larger_pod_reclaims_only_the_difference(live_kube, node, metadata):
     _, vision = connect(live_kube)
@@ -240,7 +236,6 @@ def test_a_larger_pod_reclaims_only_the_difference(live_kube, node, metadata):
     runs(speech, 4)
 
 
-@pytest.mark.full
 def test_a_job_that_loses_all_pods_of_its_group_keeps_the_room_through_its_backoff(live_kube):
     pool, vision = connect(live_kube)
     vision.create(plain_job(2, 2, queued(2), backoffLimit=6))
@@ -254,7 +249,6 @@ def test_a_job_that_loses_all_pods_of_its_group_keeps_the_room_through_its_backo
     assert waiter.status().startswith("Queued")
 
 
-@pytest.mark.full
 def test_a_restore_does_not_revive_a_withdrawn_notice(live_kube, node, tmp_path):
     pool, vision = connect(live_kube)
     speech = live_kube.namespace("pool/speech")
@@ -272,7 +266,6 @@ def test_a_restore_does_not_revive_a_withdrawn_notice(live_kube, node, tmp_path)
     assert running(vision) == before
 
 
-@pytest.mark.full
 def test_a_service_that_is_not_rolling_reclaims_for_no_surge(live_kube):
     pool, vision = connect(live_kube)
     speech = live_kube.namespace("pool/speech")
@@ -432,7 +425,6 @@ def test_a_group_keeps_the_room_of_failed_pods_and_stops_once_it_has_lost_it(liv
     pool.uses(3)
 
 
-@pytest.mark.full
 def test_a_group_whose_pods_terminate_in_turn_keeps_its_room(live_kube):
     pool, vision = connect(live_kube)
     trainer = owner(vision, "trainer")
@@ -452,7 +444,6 @@ def test_a_group_whose_pods_terminate_in_turn_keeps_its_room(live_kube):
     assert waiter.status().startswith("Queued")
 
 
-@pytest.mark.full
 def test_the_next_run_of_a_group_does_not_inherit_its_room(live_kube):
     pool, vision = connect(live_kube)
     first = create_members(vision, owner(vision, "first"), 4)
@@ -466,7 +457,6 @@ def test_the_next_run_of_a_group_does_not_inherit_its_room(live_kube):
     assert standbys(pool) == []
 
 
-@pytest.mark.full
 def test_failing_open_ungates_only_replacements(live_kube, node):
     pool, vision = connect(live_kube, "--fail=open")
     path = vision.create(deployment(2, 1, queued()))
@@ -484,7 +474,6 @@ def test_failing_open_ungates_only_replacements(live_kube, node):
     assert pool.peak() == 3
 
 
-@pytest.mark.full
 def test_failing_open_spends_standbys_but_ungates_no_larger_pod(live_kube, node):
     pool, vision = connect(live_kube, "--fail=open")
     trainer = owner(vision, "trainer")
@@ -545,7 +534,6 @@ def test_the_scheduler_clears_a_node_of_preemptible_pods(live_kube, node):
     assert "priorityClassName" not in speech.pods()[0]["spec"]
 
 
-@pytest.mark.full
 def test_the_released_role_still_works_and_is_told_what_it_lacks(control_plane, node):
     with prepare_kube(control_plane, node) as kube:
         (role,) = (it for it in yaml.safe_load_all((MANIFESTS / "rbac.yaml").read_text()) if "rules" in it)
@@ -616,7 +604,6 @@ def test_a_denied_bare_pod_reclaims_for_a_retry_of_its_size(live_kube):
     assert (len(running(speech)), standbys(pool), pool.peak()) == (3, [], 8)
 
 
-@pytest.mark.full
 def test_a_replacement_passes_a_later_cut_within_its_run_but_no_limit(live_kube, node):
     pool, vision = connect(live_kube)
     node.run("quota", "set", "pool", GPUS, "8", "--max-run", "1h")

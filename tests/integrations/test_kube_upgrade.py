@@ -8,8 +8,6 @@ from harness import eventually
 from kube_setup import Kube, container, events, holds, pod, prepare_kube, refusal, released_program, set_quotas, settles
 from nodes import Nodes, start_nodes
 
-pytestmark = pytest.mark.full
-
 
 def test_a_ledger_at_version_13_is_enforced_and_its_upgrade_noticed(apiserver: ApiServer, tmp_path: Path) -> None:
     with start_nodes(tmp_path, version=13) as node, prepare_kube(apiserver, node) as kube:

@@ -8,9 +8,12 @@ from functools import cache
 from pathlib import Path
 from urllib.parse import unquote, urlsplit
 
+import pytest
 from harness import ROOT
 from markdown_it import MarkdownIt
 from markdown_it.token import Token
+
+pytestmark = pytest.mark.gate
 
 MANUAL = ROOT / "docs"
 

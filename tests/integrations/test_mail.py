@@ -51,6 +51,7 @@ def mail(tmp_path: Path) -> Iterator[Mail]:
         yield Mail(tmp_path, stack)
 
 
+@pytest.mark.gate
 def test_a_dead_mailbox_is_named_and_stops_no_other(mail: Mail) -> None:
     mail.start(["gone", "ok"])
     mail.send()

@@ -89,6 +89,7 @@ def test_the_examples_print_what_the_page_shows(page: str, node: Nodes, tmp_path
     follow(f"docs/{page}.md", node, tmp_path)
 
 
+@pytest.mark.gate
 def test_the_tutorial_leads_from_an_empty_ledger_to_a_verified_export(node: Nodes, tmp_path: Path) -> None:
     output = follow("docs/start/tutorial.md", node, tmp_path)
     (expiry,) = re.findall(r"granted: .* until (\S+)", output)

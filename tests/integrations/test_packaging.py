@@ -20,6 +20,7 @@ PACKAGE = tomllib.loads((ROOT / "Cargo.toml").read_text())["workspace"]["package
 VERSION = PACKAGE["version"]
 
 
+@pytest.mark.gate
 @pytest.mark.parametrize(
     ("files", "before"),
     [
@@ -42,10 +43,12 @@ def test_files_name_the_version_of_the_workspace(files: str, before: str) -> Non
     assert [(name, version) for name, version in found if version != VERSION] == []
 
 
+@pytest.mark.gate
 def test_the_program_has_the_version_of_the_workspace(tmp_path: Path) -> None:
     assert execute(["quorate", "-V"], isolated_env(tmp_path)).stdout == f"quorate {VERSION}\n"
 
 
+@pytest.mark.gate
 def test_workflows_only_call_our_scripts_with_the_oldest_supported_rust() -> None:
     for path in tracked(".github/*.yml"):
         workflow = yaml.safe_load(path.read_text())
@@ -69,6 +72,7 @@ def test_a_program_with_a_foreign_library_is_not_packaged(tmp_path: Path, soname
     assert re.search(r"outside the system: \S*libother\.so;", refusal)
 
 
+@pytest.mark.gate
 def test_a_release_is_drafted_only_with_the_right_tag_and_intact_packages(tmp_path: Path) -> None:
     env, script = isolated_env(tmp_path), ROOT / "scripts/release.sh"
     gh, package, sums = tmp_path / "bin/gh", tmp_path / "quorate.deb", tmp_path / "SHA256SUMS"
@@ -86,7 +90,6 @@ def test_a_release_is_drafted_only_with_the_right_tag_and_intact_packages(tmp_pa
     assert execute([script, f"v{VERSION}", tmp_path], env, code=1).stdout == "quorate.deb: FAILED\n"
 
 
-@pytest.mark.full
 def test_the_packaged_chart_forms_a_cluster_that_grants_and_denies(release: Release, tmp_path: Path) -> None:
     """scripts/test-install.sh names its package in QUORATE_CHART."""
     if not (chart := os.getenv("QUORATE_CHART")):

@@ -5,7 +5,6 @@ from decimal import Decimal
 from pathlib import Path
 from typing import Any
 
-import pytest
 import requests
 from guide import blocks, run_guide
 from harness import PATIENCE
@@ -165,7 +164,6 @@ def test_a_bad_request_fails_as_a_whole_and_says_why(node: Nodes) -> None:
         assert (answer.status_code, words in answer.text) == (status, True), answer.text
 
 
-@pytest.mark.full
 def test_the_survivors_of_a_leader_count_what_it_granted(cluster: Nodes) -> None:
     prepare(cluster, "a", "quota set a vcpus 9\nreserve a:vcpus=4")
     cluster.kill_leader()

@@ -44,6 +44,7 @@ def blocked(nodes: Nodes, *flags: str) -> Iterator[tuple[subprocess.Popen[bytes]
             process.kill()
 
 
+@pytest.mark.gate
 def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Nodes], tmp_path: Path) -> None:
     node = closed("")
     output = run_guide("docs/guides/gpu-pool.md", node.env, tmp_path)
@@ -211,7 +212,6 @@ def test_no_new_field_is_sent_below_version_14(tmp_path: Path) -> None:
         assert events(node, "rejected") == 0
 
 
-@pytest.mark.full
 def test_a_blocked_reserve_outlasts_the_leader(cluster: Nodes) -> None:
     hold = fill(cluster)
     with blocked(cluster) as (process, waiter):

@@ -66,6 +66,7 @@ def story(commands):
     return "bash", "-c", f"set -euo pipefail; source '{ROOT}/examples/story.sh'\n{commands}"
 
 
+@pytest.mark.gate
 def test_the_borrower_resumes_with_an_installed_program_and_foreign_settings(tmp_path):
     (tmp_path / "quorate").write_text(f"#!/bin/sh\ntouch '{tmp_path}/used'\nexec '{PROGRAM}' \"$@\"\n")
     (tmp_path / "quorate").chmod(0o755)
@@ -75,6 +76,7 @@ def test_the_borrower_resumes_with_an_installed_program_and_foreign_settings(tmp
     assert (tmp_path / "used").exists()
 
 
+@pytest.mark.gate
 def test_the_same_plan_queues_jobs_and_keeps_running_until_ctrl_c(tmp_path):
     with started(tmp_path, RUN, "--kubernetes", "--keep") as script:
         output = read_until(script, r"export KUBECONFIG.*\n.*\n")

@@ -150,7 +150,6 @@ def test_a_job_learns_of_a_new_run_time_and_of_a_notice_after_a_move(
         assert "is preempted" in line(it.stderr)
 
 
-@pytest.mark.full
 def test_a_firm_job_gets_the_notice_of_its_run_time(pool: Nodes, consumer: Nodes) -> None:
     with job(consumer, f"{H100}=1 --for 25s --notice-signal USR1 --grace 1ms", STUBBORN) as it:
         assert it.wait(2 * TIMEOUT) == 9

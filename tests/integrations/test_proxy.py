@@ -46,6 +46,7 @@ def get(nodes: Nodes, path: str, headers: dict[str, str], source: str = "127.0.0
         return connection.getresponse().status
 
 
+@pytest.mark.gate
 @pytest.mark.parametrize("reencrypts", [False, True])
 def test_the_dashboard_rest_live_updates_and_grpc_work_on_one_port(tmp_path: Path, reencrypts: bool) -> None:
     with start_tls_nodes(tmp_path, 3, TRUSTED, ALLOWED) as nodes:

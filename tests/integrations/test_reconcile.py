@@ -82,7 +82,6 @@ def test_changes_after_the_inventory_are_not_undone(acme: Nodes) -> None:
     assert holds(acme) == {"grown": 6, "made": 5}
 
 
-@pytest.mark.full
 def test_compaction_and_moves_cause_no_wrong_repair(acme: Nodes) -> None:
     older = inventory(acme, gone=1)
     allocate(acme, gone=1)
@@ -97,7 +96,6 @@ def test_compaction_and_moves_cause_no_wrong_repair(acme: Nodes) -> None:
     assert "has been moved" in refusal(acme, taken, 4)
 
 
-@pytest.mark.full
 def test_a_used_key_a_new_line_and_denied_growth_get_a_numbered_hold(acme: Nodes) -> None:
     allocate(acme, again=1, large=2, wider=3)
     acme.run("release", "--hold-key", "again")
@@ -145,7 +143,6 @@ def test_mass_release_and_bad_inventories_change_nothing(acme: Nodes) -> None:
     assert inventory(acme) == taken
 
 
-@pytest.mark.full
 def test_a_rejected_repair_is_listed_first_and_stops_no_other(acme: Nodes) -> None:
     acme.run("quota", "lock", "acme", "memory_gb", "--reason", "audit")
     answer = reconcile(acme, inventory(acme, item("z", memory_gb=1), a=1), "--apply", code=4)
@@ -183,7 +180,6 @@ def test_a_tenant_reconciles_the_keys_of_any_principal_in_its_subtree_alone(acme
     assert holds(acme) == {"kept": 2, "missing#r1": 1}
 
 
-@pytest.mark.full
 def test_a_reconcile_outlives_the_leader_and_repairs_nothing_twice(cluster: Nodes) -> None:
     items = [item(f"vm-{n}", vcpus=1) for n in range(20_000)]
     taken, leader = inventory(furnish(cluster), *items), cluster.leader()

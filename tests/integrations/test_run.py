@@ -36,6 +36,7 @@ def fill(nodes: Nodes) -> str:
     return str(nodes.json("reserve", "acme/web:concurrent_gpus=2")["hold_id"])
 
 
+@pytest.mark.gate
 def test_the_commands_of_the_guide_work(node: Nodes, tmp_path: Path) -> None:
     output = run_guide("docs/integrations/jobs.md", node.env, tmp_path)
     assert all(text in output for text in ("job train-7", "my turn", "pool/vision:vcpus=32"))
@@ -86,7 +87,6 @@ def test_waiters_take_turns_when_a_sibling_releases(acme: Nodes) -> None:
         assert [run.wait(TIMEOUT) for run in runs[1:]] == [0, 0, 0]
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     ("block", "unblock"),
     [
@@ -107,7 +107,6 @@ def test_a_waiter_is_woken_by_whatever_makes_room(acme: Nodes, block: str, unblo
         assert run.wait(TIMEOUT) == 0
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("policy", ["10 --period 1s", "100 --rate 10/1s"])
 def test_a_waiter_comes_back_when_time_alone_makes_room(acme: Nodes, policy: str) -> None:
     acme.run("quota", "set", "acme", "api_calls", *policy.split())
@@ -116,7 +115,6 @@ def test_a_waiter_comes_back_when_time_alone_makes_room(acme: Nodes, policy: str
             assert run.wait(TIMEOUT) == 0
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("scope", ["acme", "acme/ml"])
 def test_a_consumer_waits_and_notices_a_release_without_seeing_events(acme: Nodes, scope: str) -> None:
     hold = fill(acme)
@@ -131,7 +129,6 @@ def test_a_consumer_waits_and_notices_a_release_without_seeing_events(acme: Node
         assert run.wait(TIMEOUT) == 124
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("victim", ["launcher", "supervisor"])
 def test_after_a_sigkill_the_command_is_stopped_and_the_hold_expires(acme: Nodes, victim: str) -> None:
     with job(acme, f"{GPUS} --ttl 4s", f"echo $PPID; {STUBBORN}") as run:
@@ -142,7 +139,6 @@ def test_after_a_sigkill_the_command_is_stopped_and_the_hold_expires(acme: Nodes
         eventually(events, acme, "expired", 1)
 
 
-@pytest.mark.full
 def test_a_cluster_that_hangs_stops_the_command_although_no_call_has_timed_out(acme: Nodes) -> None:
     with job(acme, f"{GPUS} --ttl 4s --timeout 1h", STUBBORN) as run:
         pid = line(run.stdout)
@@ -154,7 +150,6 @@ def test_a_cluster_that_hangs_stops_the_command_although_no_call_has_timed_out(a
         assert run.wait(TIMEOUT) == 124
 
 
-@pytest.mark.full
 def test_a_suspended_command_keeps_its_hold_beyond_its_ttl_and_the_leader(cluster: Nodes) -> None:
     with job(furnish(cluster), f"{GPUS} --ttl 10s --grace 1ms") as run:
         line(run.stdout)
@@ -167,7 +162,6 @@ def test_a_suspended_command_keeps_its_hold_beyond_its_ttl_and_the_leader(cluste
         assert (run.returncode, holds(cluster)) == (0, [])
 
 
-@pytest.mark.full
 def test_the_command_reads_the_terminal_and_gets_ctrl_c_once(acme: Nodes) -> None:
     script = """from signal import *
 pthread_sigmask(SIG_BLOCK, [SIGINT, SIGUSR1])
@@ -191,14 +185,12 @@ raise SystemExit(130)"""
     assert holds(acme) == []
 
 
-@pytest.mark.full
 def test_nohup_nesting_and_a_commit_by_the_command_work(acme: Nodes) -> None:
     script = 'kill -HUP $$; quorate run acme:api_calls=1 -- true; quorate commit "$QUORATE_HOLD"'
     result = execute(["nohup", PROGRAM, "run", GPUS, "acme:api_calls=5", "--", "sh", "-ec", script], acme.env)
     assert (result.stderr, spent(acme), holds(acme)) == ("", "6", [])
 
 
-@pytest.mark.full
 def test_a_committed_hold_stands_until_it_is_closed(acme: Nodes) -> None:
     with job(acme, f"{GPUS} --ttl 4s", f'quorate commit "$QUORATE_HOLD" >/dev/null; {IDLE}') as run:
         line(run.stdout)

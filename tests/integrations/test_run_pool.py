@@ -125,7 +125,6 @@ def test_the_child_of_a_shell_gets_the_rest_of_the_notice(pool: Nodes, consumer:
     assert (events(pool, "released"), events(pool, "expired")) == (1, 0)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("is_withdrawn", [False, True])
 def test_the_child_of_a_shell_is_stopped_when_its_notice_ends(pool: Nodes, consumer: str, is_withdrawn: bool) -> None:
     pool.run("quota", "set", "acme", "concurrent_gpus", "4", "--notice", "15s")
@@ -151,7 +150,6 @@ def test_leftovers_are_stopped_at_once_after_a_withdrawn_notice(pool: Nodes, con
         is_gone(pid)
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("ttl", ["1h", "15s"])
 def test_a_command_that_ignores_its_notice_is_killed_before_its_hold_ends(pool: Nodes, consumer: str, ttl: str) -> None:
     pool.run("quota", "set", "acme", "concurrent_gpus", "4", "--notice", "15s")
@@ -186,7 +184,7 @@ def test_a_job_draws_on_a_booking_and_waits_for_it(pool: Nodes, consumer: str) -
         assert run.returncode == 0
 
 
-@pytest.mark.parametrize("policy", ["4", pytest.param("4 --max-ttl 3d", marks=pytest.mark.full)])
+@pytest.mark.parametrize("policy", ["4", "4 --max-ttl 3d"])
 def test_each_booking_in_the_way_is_announced_once_and_days_ahead(pool: Nodes, consumer: str, policy: str) -> None:
     pool.run("quota", "set", "acme", "concurrent_gpus", *policy.split())
     with job(pool, f"{ML}=2 --ttl 15s --grace 1ms {consumer}", STUBBORN) as run:
@@ -219,7 +217,6 @@ def test_a_job_looks_only_for_bookings_that_can_deny_it(tmp_path: Path, version:
         assert (int(calls) > events(node, "renewed") + 1) == looks
 
 
-@pytest.mark.full
 def test_a_booking_ends_a_job_after_two_warnings(pool: Nodes, consumer: str) -> None:
     with job(pool, f"{ML}=2 --ttl 15s --grace 1s {consumer}", STUBBORN) as run:
         line(run.stdout)
@@ -231,7 +228,6 @@ def test_a_booking_ends_a_job_after_two_warnings(pool: Nodes, consumer: str) -> 
         assert run.wait(TIMEOUT) == 124
 
 
-@pytest.mark.full
 def test_a_firm_hold_that_expired_during_a_pause_leaves_the_whole_grace(pool: Nodes) -> None:
     with job(pool, f"{ML}=2 --ttl 10s --grace 5s", f"echo $PPID; {STUBBORN}") as run:
         supervisor, pid = int(line(run.stdout)), int(line(run.stdout))
@@ -246,7 +242,6 @@ def test_a_firm_hold_that_expired_during_a_pause_leaves_the_whole_grace(pool: No
         assert run.wait(TIMEOUT) == 124
 
 
-@pytest.mark.full
 def test_a_job_whose_grant_expired_unseen_asks_again(pool: Nodes) -> None:
     hold = reserve(pool, f"{ML}=2")
     with job(pool, f"{ML}=2 --ttl 5s --wait 1h", "true") as run:

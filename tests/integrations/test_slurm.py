@@ -10,8 +10,6 @@ from guide import run_guide
 from harness import eventually
 from slurm import CONFIG, THREE_NODES, Slurm, start_slurm
 
-pytestmark = pytest.mark.full
-
 
 @pytest.fixture
 def slurm(tmp_path: Path) -> Iterator[Slurm]:

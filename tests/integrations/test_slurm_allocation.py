@@ -9,8 +9,6 @@ import pytest
 from harness import eventually
 from slurm import THREE_NODES, Slurm, start_slurm
 
-pytestmark = pytest.mark.full
-
 PARTITIONS = """
 PartitionName=pergpu Nodes=ALL DefCpuPerGPU=4 DefMemPerGPU=1500
 PartitionName=whole Nodes=ALL OverSubscribe=EXCLUSIVE

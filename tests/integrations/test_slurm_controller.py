@@ -101,6 +101,7 @@ def test_the_depth_cuts_only_tasks_that_share_a_record(stubs: Stubs) -> None:
     assert stubs.controller.holds() == {"1_0": "1", "1_1": "1", "1_2": "1"}
 
 
+@pytest.mark.gate
 def test_only_granted_jobs_are_released_and_a_job_that_is_gone_leaks_nothing(stubs: Stubs) -> None:
     assert stubs.released(job("1", 5), job("2_0", 3), job("2_1", 3), job("3", 1, PriorityLong="0")) == ["2_0"]
     (stubs.directory / "squeue.json").unlink()
@@ -248,7 +249,6 @@ def test_the_epilog_stops_the_cost_but_escapes_no_notice(stubs: Stubs, node: Nod
     assert only_hold(node) == noticed
 
 
-@pytest.mark.full
 def test_the_epilog_releases_a_hold_that_no_longer_fits(stubs: Stubs, node: Nodes) -> None:
     stubs.released(job("1", 6, State="RUNNING"))
     stubs.controller.set(SLURM_SCRIPT_CONTEXT="epilog_slurmctld", SLURM_JOB_ID="1")
@@ -409,7 +409,6 @@ def test_the_prolog_does_not_replace_a_reclaimed_hold(stubs: Stubs, node: Nodes)
     assert only_hold(node) == noticed
 
 
-@pytest.mark.full
 def test_an_allocation_that_scontrol_does_not_show_yet_is_read_again(stubs: Stubs) -> None:
     log = stubs.directory / "controller.log"
 
@@ -425,7 +424,6 @@ def test_an_allocation_that_scontrol_does_not_show_yet_is_read_again(stubs: Stub
     assert stubs.controller.holds() == {"1": "1"}
 
 
-@pytest.mark.full
 def test_a_late_start_yields_to_a_booking_but_not_to_a_head(stubs: Stubs, node: Nodes) -> None:
     node.run("cluster", "settings", "--backfill-window=1ms")
     node.run("reserve", "acme/ml:vcpus=4", "--commit", "--for=5m", "--job=slurm/hpc/1")
@@ -438,7 +436,6 @@ def test_a_late_start_yields_to_a_booking_but_not_to_a_head(stubs: Stubs, node: 
     assert node.json("hold", "list")["holds"] == []
 
 
-@pytest.mark.full
 def test_a_ledger_without_run_times_gets_none(tmp_path: Path) -> None:
     with start_nodes(tmp_path / "old", version=14) as node:
         stubs = Stubs(node, tmp_path)
@@ -451,7 +448,6 @@ def test_a_ledger_without_run_times_gets_none(tmp_path: Path) -> None:
         assert queued(node) == ["3"]
 
 
-@pytest.mark.full
 def test_a_hold_is_released_only_after_its_job_was_seen_held(stubs: Stubs) -> None:
     assert stubs.released(job("1", 3)) == ["1"]
     stubs.released(job("1", 3, EligibleTime="1", PriorityLong="0"))
@@ -460,7 +456,6 @@ def test_a_hold_is_released_only_after_its_job_was_seen_held(stubs: Stubs) -> No
     assert stubs.controller.holds() == {}
 
 
-@pytest.mark.full
 def test_only_an_outage_fails_open_and_its_jobs_are_counted_afterwards(stubs: Stubs, node: Nodes) -> None:
     node.kill()
     for fail, released in ("closed", []), ("open", ["1"]):
@@ -474,14 +469,12 @@ def test_only_an_outage_fails_open_and_its_jobs_are_counted_afterwards(stubs: St
     assert stubs.released(job("2", 6), code=1) == []
 
 
-@pytest.mark.full
 @pytest.mark.parametrize("name", ["INTERVAL", "QUEUE_DEPTH", "RESOURCES", "FAIL", "GPU_TYPES", "GPU_SHARES", "GRES"])
 def test_a_bad_setting_is_named(stubs: Stubs, name: str) -> None:
     stubs.controller.set(**{name: "0"})
     assert re.search(f'{name} (is|has) "0"', stubs.controller.run(code=1))
 
 
-@pytest.mark.full
 def test_a_grant_does_not_follow_a_job_to_another_account(stubs: Stubs) -> None:
     assert stubs.released(job("1", 6, Account="web")) == ["1"]
     assert stubs.released(job("1", 6)) == []
@@ -494,6 +487,7 @@ def asking(job_id: str, gres: str, **fields: str) -> dict[str, str]:
     )
 
 
+@pytest.mark.gate
 def test_the_page_puts_jobs_under_the_plan_of_the_pool(stubs: Stubs) -> None:
     stubs.controller.follow_page()
     small, large = asking("1", "gpu:2", Account="vision"), asking("2", "gpu:2", Account="vision", MaxNodes="40")
@@ -523,7 +517,6 @@ def test_a_job_with_an_unmapped_device_runs_with_a_warning(stubs: Stubs) -> None
     assert "update" not in stubs.commands(asking("1", "gpu:1", State="RUNNING", admin_comment=note))
 
 
-@pytest.mark.full
 @pytest.mark.parametrize(
     ("settings", "gres", "warned"),
     [
@@ -557,13 +550,11 @@ def test_a_warning_is_given_only_when_due(
         assert re.findall(r"no quota counts (\S+):", output) == warned
 
 
-@pytest.mark.full
 def test_a_job_gets_a_gpu_type_whose_nodes_have_its_other_devices(stubs: Stubs) -> None:
     stubs.controller.count_types(a100=1, h100=1)
     assert "ExcNodeList=,,,n1,,,\n" in stubs.commands(asking("1", "gpu:1,gres:fpga:1", Partition="batch"))
 
 
-@pytest.mark.full
 def test_a_mapping_that_cannot_work_is_named(stubs: Stubs) -> None:
     stubs.controller.set(GPU_TYPES="A100=a h100=h", GRES="gpu=gpus fgpa=f disk=d")
     assert "gpus is not registered" in comment(stubs.commands(asking("1", "gpu:1")))

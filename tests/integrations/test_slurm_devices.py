@@ -9,8 +9,6 @@ from guide import blocks, run_guide
 from harness import eventually
 from slurm import CONFIG, PAGE, Slurm, start_slurm
 
-pytestmark = pytest.mark.full
-
 DEVICES = CONFIG.replace("GresTypes=gpu", "GresTypes=gpu,shard,fpga,nic,disk").replace(
     "gpu:2", "gpu:2,shard:4,fpga:4,nic:4,disk:4G"
 )

@@ -7,8 +7,6 @@ import pytest
 from harness import eventually
 from slurm import THREE_NODES, Slurm, start_slurm
 
-pytestmark = pytest.mark.full
-
 
 @pytest.fixture
 def slurm(tmp_path: Path) -> Iterator[Slurm]:

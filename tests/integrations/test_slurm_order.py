@@ -14,8 +14,6 @@ import pytest
 from harness import eventually
 from slurm import CONFIG, THREE_NODES, WITH_LIMITS, Slurm, start_slurm
 
-pytestmark = pytest.mark.full
-
 MAINTENANCE = "scontrol create reservation=work start=now+2days duration=60 users=nobody flags=maint nodes=ALL"
 # A line has commands, or the flags of submissions, and after -> the jobs that then run. + is a line of slurm.conf.
 CASES = {

@@ -54,7 +54,6 @@ def test_uninstalling_stops_no_pod_and_strands_no_job(pool: Pool, live_kube: Kub
     assert (pool.holds(), live_kube.server.call("GET", LEASES).json()["items"]) == ([], [])
 
 
-@pytest.mark.full
 def test_without_the_queue_pods_count_one_by_one(pool: Pool, live_kube: Kube, step: Callable[[str], str]) -> None:
     workloads = Workloads(live_kube.namespace("pool/vision"))
     live_kube.server.call("DELETE", f"{MUTATING}/quorate")
@@ -72,7 +71,6 @@ def test_without_the_queue_pods_count_one_by_one(pool: Pool, live_kube: Kube, st
     pool.uses(4)
 
 
-@pytest.mark.full
 def test_uninstalling_strands_no_gated_pod(live_kube, node, step):
     pool = Pool(node)
     pool.connect_pods(live_kube)

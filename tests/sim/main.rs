@@ -76,7 +76,7 @@ use sweep::{SCENARIO, SEED, Sweep};
 #[global_allocator]
 static ALLOCATOR: mimalloc::MiMalloc = mimalloc::MiMalloc;
 
-/// How many seeds the first test runs, from 0 on, and the second. `scripts/test.sh --full` goes on where they end.
+/// How many seeds the first test runs, from 0 on, and the second. `scripts/check.sh sim` runs many more.
 const SEEDS: u64 = 8;
 const REPEATED: u64 = 2;
 
@@ -88,19 +88,9 @@ async fn whatever_goes_wrong_no_answer_is_lost_and_all_nodes_agree() {
 }
 
 #[tokio::test]
-async fn every_fourth_scenario_that_is_kept_passes() {
-    pass_scenarios(|position| position % 4 == 0).await;
-}
-
-#[tokio::test]
 #[ignore = "slow"]
-async fn the_other_scenarios_that_are_kept_pass() {
-    pass_scenarios(|position| position % 4 != 0).await;
-}
-
-async fn pass_scenarios(is_chosen: impl Fn(usize) -> bool) {
-    let chosen = scenarios::ALL.iter().enumerate().filter(|(position, _)| is_chosen(*position));
-    for (_, Scenario { name, about, .. }) in chosen {
+async fn every_scenario_that_is_kept_passes() {
+    for Scenario { name, about, .. } in scenarios::ALL {
         let summary = sweep::scenario(name).await;
         let summary =
             summary.unwrap_or_else(|problem| panic!("{name}: {problem}\nit is about this: {about}"));

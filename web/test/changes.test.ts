@@ -111,7 +111,7 @@ scenario("a change in flight cannot be cancelled, and its outcome is told after 
   await page.getByText("the outcome is unknown").waitFor();
 });
 
-scenario("a quota is locked and unlocked", {}, async (page, node) => {
+scenario("a quota is locked and unlocked", { gate: true }, async (page, node) => {
   await acme(node);
   await page.goto(quotaPage("acme/ml"));
   const dialog = page.getByRole("dialog");
@@ -223,20 +223,24 @@ scenario("errors name fields by their labels", { expected: /status of 4(00|22)/ 
   await sees(dialog.getByRole("alert"), 'memory_gb: Soft limit: "max_ttl"');
 });
 
-scenario("a rotated key takes a new expiry, or keeps its own", { expected: /status of 401/ }, async (page, node) => {
-  await initAuth(node);
-  await createKey(node, "reports", "viewer", "/");
-  await page.goto("/#/access");
-  await signIn(page, node.token);
-  for (const expiry of ["2040-01-01T00:00", ""]) {
-    await button(page.getByRole("row").filter({ hasText: "reports" }), "Rotate").click();
-    await field(page, "Expires (default: as before)").fill(expiry);
-    await button(page.getByRole("dialog"), "Rotate").click();
-    await confirm(page, "Close");
-    const { keys } = await node.call<{ keys: ApiKey[] }>("GET", "/auth/keys");
-    assert.equal(keys.find(({ name }) => name === "reports")?.expires_at, "2040-01-01T00:00:00.000Z");
-  }
-});
+scenario(
+  "a rotated key takes a new expiry, or keeps its own",
+  { gate: true, expected: /status of 401/ },
+  async (page, node) => {
+    await initAuth(node);
+    await createKey(node, "reports", "viewer", "/");
+    await page.goto("/#/access");
+    await signIn(page, node.token);
+    for (const expiry of ["2040-01-01T00:00", ""]) {
+      await button(page.getByRole("row").filter({ hasText: "reports" }), "Rotate").click();
+      await field(page, "Expires (default: as before)").fill(expiry);
+      await button(page.getByRole("dialog"), "Rotate").click();
+      await confirm(page, "Close");
+      const { keys } = await node.call<{ keys: ApiKey[] }>("GET", "/auth/keys");
+      assert.equal(keys.find(({ name }) => name === "reports")?.expires_at, "2040-01-01T00:00:00.000Z");
+    }
+  },
+);
 
 scenario("an edit of labels names only its differences, from cluster version 16", {}, async (page, node) => {
   await node.shell("quorate scope create acme --label same=1 --label tier=free --label gone=1");

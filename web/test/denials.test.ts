@@ -3,7 +3,7 @@ import { button, card, counts, field, link, sees } from "./support/browser.ts";
 import { acme, allocate, deny, noise, quotaPage } from "./support/ledger.ts";
 import { scenario } from "./support/scenario.ts";
 
-scenario("a denied job leads to the quota in its way and to who holds that", {}, async (page, node) => {
+scenario("a denied job leads to the quota in its way and to who holds that", { gate: true }, async (page, node) => {
   await acme(node);
   await allocate(node, "acme/ml", "16", "train-1", { consumer: "research", ttl: "1h" });
   await deny(node, "acme/ml/vision", "8", "train-2");

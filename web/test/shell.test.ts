@@ -123,7 +123,7 @@ function brokenWords(): string[] {
 
 scenario(
   "the demo is labelled, and every page fits a phone",
-  { flags: ["--demo"], browser: { viewport: { width: 390, height: 800 } } },
+  { gate: true, flags: ["--demo"], browser: { viewport: { width: 390, height: 800 } } },
   async (page) => {
     await page.goto("/");
     const fits = async (name: string) => {

@@ -17,7 +17,7 @@ const stored = (page: Page, where: "localStorage" | "sessionStorage") =>
 const useProvider = (node: Node, issuer: string) =>
   node.restartWith(`[oidc]\nissuer = "${issuer}"\naudience = "quorate"\nclient_id = "dashboard"`);
 
-scenario("a key signs in and out, and its token is in no URL", REFUSED, async (page, node) => {
+scenario("a key signs in and out, and its token is in no URL", { gate: true, ...REFUSED }, async (page, node) => {
   await acme(node);
   const token = await initAuth(node);
   const urls: string[] = [];

@@ -51,41 +51,50 @@ scenario("a consumer whom others' guarantees stop is offered a guarantee, not a 
   await sees(page.getByRole("dialog"), "Give the guarantee that you need");
 });
 
-scenario("a link shows one customer its cap, reads nothing else, and ends with its key", PHONE, async (page, node) => {
-  await node.shell(`for scope in llm llm/ada; do quorate scope create $scope; done
+scenario(
+  "a link shows one customer its cap, reads nothing else, and ends with its key",
+  { gate: true, ...PHONE },
+  async (page, node) => {
+    await node.shell(`for scope in llm llm/ada; do quorate scope create $scope; done
     quorate quota set llm/ada cost_usd 300 --period month --cap 10/day --anchor ${new Date().toISOString().slice(0, 16)}
     quorate consume llm/ada:cost_usd=9.97`);
-  await initAuth(node);
-  await page.goto("/#/allowance?scope=llm/ada");
-  await signIn(page, await createKey(node, "app", "gateway", "llm"));
-  await button(page, "Share a link").click();
-  const address = await card(page, "Link").locator("pre").innerText();
+    await initAuth(node);
+    await page.goto("/#/allowance?scope=llm/ada");
+    await signIn(page, await createKey(node, "app", "gateway", "llm"));
+    await button(page, "Share a link").click();
+    const address = await card(page, "Link").locator("pre").innerText();
 
-  const customer = await page.context().newPage();
-  const called = new Set<string>();
-  customer.on(
-    "request",
-    (request) => request.resourceType() === "fetch" && called.add(new URL(request.url()).pathname),
-  );
-  await customer.goto(address);
-  await sees(
-    card(customer, "cost_usd"),
-    "$0.03 obtainable now",
-    "the cap of $10.00 per day",
-    "$290.03 of $300.00 left",
-  );
-  await sees(customer.getByRole("listitem").filter({ hasText: "Binding" }), "cap", "$0.03 of $10.00 left", "resets in");
-  await sees(card(customer, "Spend"), "$9.97");
-  assert.equal(await customer.locator("a, button").count(), 0);
-  assert.equal(await customer.evaluate(() => sessionStorage.length), 0);
-  assert.deepEqual([...called], ["/api/v1/standing"]);
-  await isUsable(customer);
+    const customer = await page.context().newPage();
+    const called = new Set<string>();
+    customer.on(
+      "request",
+      (request) => request.resourceType() === "fetch" && called.add(new URL(request.url()).pathname),
+    );
+    await customer.goto(address);
+    await sees(
+      card(customer, "cost_usd"),
+      "$0.03 obtainable now",
+      "the cap of $10.00 per day",
+      "$290.03 of $300.00 left",
+    );
+    await sees(
+      customer.getByRole("listitem").filter({ hasText: "Binding" }),
+      "cap",
+      "$0.03 of $10.00 left",
+      "resets in",
+    );
+    await sees(card(customer, "Spend"), "$9.97");
+    assert.equal(await customer.locator("a, button").count(), 0);
+    assert.equal(await customer.evaluate(() => sessionStorage.length), 0);
+    assert.deepEqual([...called], ["/api/v1/standing"]);
+    await isUsable(customer);
 
-  await node.call("DELETE", "/auth/keys/app");
-  await customer.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
-  await sees(customer.getByRole("alert"), "This link has expired");
-  assert.equal(await customer.locator(".card").count(), 0);
-});
+    await node.call("DELETE", "/auth/keys/app");
+    await customer.evaluate(() => document.dispatchEvent(new Event("visibilitychange")));
+    await sees(customer.getByRole("alert"), "This link has expired");
+    assert.equal(await customer.locator(".card").count(), 0);
+  },
+);
 
 scenario("an unknown cost makes the amount an upper bound, and a hold shows its name", {}, async (page, node) => {
   await node.shell(`quorate scope create llm

@@ -60,7 +60,7 @@ scenario("the tree opens, pages and searches, and its links can be shared", {}, 
   await sees(card(page, "Matching scopes"), "No scope matches");
 });
 
-scenario("100,000 scopes stay usable", { skip: !process.env.QUORATE_WEB_FULL }, async (page, node) => {
+scenario("100,000 scopes stay usable", {}, async (page, node) => {
   const quotas = (limit: string) => [{ resource: "vcpus", policy: { limit } }];
   await node.call("POST", "/plans/apply", { plan: { scopes: [{ path: "big", quotas: quotas("1000000") }] } });
   for (let from = 0; from < 100_000; from += 2000) {

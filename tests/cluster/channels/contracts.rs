@@ -24,7 +24,7 @@ async fn verifies(post: &Post, secret: &str) -> bool {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs standardwebhooks; scripts/check.sh runs it"]
+#[ignore = "needs standardwebhooks; scripts/check.sh cluster runs it"]
 async fn with_tools_a_webhook_is_signed_with_each_secret_and_needs_a_trusted_certificate() {
     let directory = Directory::new();
     let receiver = Receiver::start(Some(certify(directory.path())), |_| 204).await;
@@ -101,7 +101,7 @@ async fn pagerduty_resolves_what_it_triggered_and_a_wrong_key_loses_nothing() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs Mailpit; scripts/check.sh runs it"]
+#[ignore = "needs Mailpit; scripts/check.sh cluster runs it"]
 async fn with_tools_mail_reaches_a_server_that_requires_tls_and_a_password() {
     for (tls, flag) in [("starttls", "--smtp-require-starttls"), ("implicit", "--smtp-require-tls")] {
         let directory = Directory::new();

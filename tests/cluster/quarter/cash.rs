@@ -360,7 +360,7 @@ async fn start_at_version_15() -> (Site, Vec<Customer>) {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs datefudge; scripts/check.sh runs it"]
+#[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
 async fn with_tools_each_customer_pays_once_and_cannot_lower_its_bill() {
     let (mut site, mut customers) = start_at_version_15().await;
     site.text("admin", "cluster upgrade").await;

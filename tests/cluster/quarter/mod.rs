@@ -197,7 +197,7 @@ impl Quarter {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs datefudge; scripts/check.sh runs it"]
+#[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
 async fn with_tools_each_statement_of_a_quarter_equals_the_journal() {
     let (journal, users, prices, statements) = Default::default();
     let (site, random) = (Site::new(Cluster::of_three().await, PLAN).await, StdRng::seed_from_u64(1));

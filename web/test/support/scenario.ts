@@ -14,12 +14,13 @@ interface Options {
   browser?: BrowserContextOptions;
   /** The console errors that the scenario provokes. Any other fails it. */
   expected?: RegExp;
-  skip?: boolean;
+  /** Runs in the gate. The others need `scripts/web.sh test --full`. */
+  gate?: boolean;
 }
 
 /** A test with a fresh node and a fresh browser profile. */
 export function scenario(name: string, options: Options, body: (page: Page, node: Node) => Promise<void>): void {
-  test(name, { skip: options.skip, timeout: 600_000 }, async (context) => {
+  test(name, { skip: !options.gate && !process.env.QUORATE_WEB_FULL, timeout: 600_000 }, async (context) => {
     const node = new Node(options.flags, options.date);
     context.after(() => node[Symbol.asyncDispose]());
     const [started] = await Promise.all([(browser ??= launch()), node.start()]);
