@@ -60,6 +60,18 @@ def test_a_missing_helper_refuses_only_its_kind_of_call(user, tmp_path):
 
 
 @full
+def test_calls_are_metered_and_refused_without_the_helper_that_prevents_a_cooldown(user, tmp_path):
+    path = "litellm.router_utils.cooldown_handlers.mark_advisor_orchestration_failure"
+    user.markup()
+    with start_proxy(tmp_path, user.models.url, user.cluster.environment, without=[path]) as user.port:
+        user.ask()
+        user.assert_charged()
+        user.limit("cost_usd", "0")
+        user.ask(status=429)
+        assert f"a refusal may start a cooldown, because {path} is missing" in (tmp_path / "proxy.log").read_text()
+
+
+@full
 @pytest.mark.parametrize(
     "path",
     [

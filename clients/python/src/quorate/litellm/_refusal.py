@@ -7,15 +7,16 @@ from decimal import Decimal
 from typing import Any
 
 from fastapi import HTTPException
-from litellm.router_utils.cooldown_handlers import mark_advisor_orchestration_failure
 
 from .. import Denied, QuorateError, Rejected
 from .._amounts import Shortage
 from ._admission import Busy
+from ._internals import find, versions
 from ._prompt import OUTPUT_LIMITS, PROMPT_FIELDS
 from ._spool import logger
 
 METERED_FIELDS = {"model", "n", "best_of", "stream", "stream_options", *OUTPUT_LIMITS, *PROMPT_FIELDS}
+NO_COOLDOWN = {"litellm.router_utils.cooldown_handlers": "mark_advisor_orchestration_failure"}
 
 
 class Refusal(HTTPException):
@@ -25,7 +26,12 @@ class Refusal(HTTPException):
         super().__init__(402 if fall_back else 400, answer.detail)
         self._answer = answer
         # One user's empty budget must not cool a deployment down for all.
-        mark_advisor_orchestration_failure(self)
+        try:
+            [prevent_cooldown] = find(NO_COOLDOWN).values()
+        except ImportError as error:
+            logger.error("a refusal may start a cooldown, because %s; %s", error, versions())
+        else:
+            prevent_cooldown(self)
 
     def reveal(self) -> None:
         """In place, since some routes ignore the exception that a failure hook returns."""
