@@ -4,7 +4,7 @@
 # state digests.
 #
 #   scripts/compare-release.sh [VERSION…]   shows the first difference, if there is one; by default at every version
-#   scripts/compare-release.sh --record     rewrites the short recording that the gate replays
+#   scripts/compare-release.sh --record     adds the release's newest version to the recording that the gate replays
 #   scripts/compare-release.sh --recorded   compares that recording alone
 set -euo pipefail
 # shellcheck source=scripts/env.sh
@@ -64,10 +64,14 @@ case $* in
     compare
     ;;
 --record)
-    for version in "${VERSIONS[@]}"; do generate "$version" 20000; done
-    # Every script, the first ledgers of each other test, and more of those that draw on every command or on a pool.
-    joined "$work"/1? \( -path '*/scripts/*' -o \
-        -size -128k \( -name '*-[01]' -o -name 'extremes*-?' -o -name 'pool::*-?' \) \) >"$work/entries"
+    # The recording only grows, because today's tests no longer aim at the rules of older versions.
+    version=${VERSIONS[0]}
+    if grep -q "^$version " "$KEPT/results.txt"; then die "the recording has version $version already"; fi
+    generate "$version" 20000
+    gzip -dc "$KEPT/entries.gz" >"$work/entries"
+    # The scripts, the first ledgers of each other test, and more of those that draw on every command or on a pool.
+    joined "$work/$version" -size -128k \
+        \( -path '*/scripts/*' -o -name '*-[01]' -o -name 'extremes*-?' -o -name 'pool::*-?' \) >>"$work/entries"
     compare
     cp "$work/released" "$KEPT/results.txt"
     gzip -9n <"$work/entries" >"$KEPT/entries.gz"

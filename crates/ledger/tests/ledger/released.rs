@@ -1,4 +1,4 @@
-//! Released cluster versions never change their rules. `scripts/compare-release.sh --record` wrote both files.
+//! Released cluster versions never change their rules. `scripts/compare-release.sh --record` adds each release to both files.
 
 #[path = "../../examples/replay/transcript.rs"]
 mod transcript;
