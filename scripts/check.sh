@@ -76,6 +76,6 @@ else
     check "Python client, LiteLLM and the gateway example" scripts/clients/python.sh "$PROGRAM"
     check "TypeScript client" scripts/clients/typescript.sh "$PROGRAM"
     check "dashboard in Chromium" scripts/web.sh test "$PROGRAM"
-    check "lints and the manual" await_background
+    step "lints and the manual" await_background
 fi
 running=""

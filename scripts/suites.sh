@@ -130,9 +130,11 @@ step_chaos_power() { scripts/chaos.sh --power --seconds 20 --faults kill-all,kil
 
 step_compat_data() { whole_suite compat; }
 
+released_program() { scripts/build-commit.sh --dev "$(<tests/compat/baseline/commit)"; }
+
 step_compat_upgrade() {
     local released
-    released=$(scripts/build-commit.sh --dev "$(<tests/compat/baseline/commit)")
+    released=$(released_program)
     QUORATE_RELEASED_BIN=$released cargo_test --test cluster -- --ignored upgrade::
 }
 
@@ -175,7 +177,11 @@ integration_tests() { # NAME... [--except NAME...]
     scripts/test-integrations.sh --full "$PROGRAM" -n 3 $files
 }
 
-step_kube_admission() { integration_tests "${KUBE[@]}" --except "${KUBE_QUEUE[@]}"; }
+step_kube_admission() {
+    # Now, so that the build slows no test.
+    released_program >/dev/null
+    integration_tests "${KUBE[@]}" --except "${KUBE_QUEUE[@]}"
+}
 
 step_kube_queue() { integration_tests "${KUBE_QUEUE[@]}"; }
 

@@ -61,5 +61,5 @@ step "build" cargo_test --no-run
 start_background deterministic_suites
 check "suites" other_suites
 check "real kills" scripts/chaos.sh --loopback --seconds 10 --faults kill-leader,kill-follower
-check "ledger, model, and simulation: 2 seeds, 1 of them twice" await_background
+step "ledger, model, and simulation: 2 seeds, 1 of them twice" await_background
 running=""

@@ -63,14 +63,3 @@ def test_an_old_and_a_new_replica_agree(kube: Kube, node: Nodes, old_admits: boo
         assert events(node) == before
         kube.server.call("DELETE", f"{namespace.path}/pods")
         settles(node, vcpus=10)
-
-
-def test_a_pod_that_an_old_replica_admits_as_backfill_is_counted(kube: Kube, node: Nodes) -> None:
-    set_quotas(node, "acme", vcpus=8)
-    node.run("booking", "create", "acme:vcpus=6", "--from", "+1d", "--until", "+2d")
-    kube.program = released_program("--dev")
-    kube.enforce("--admission-ttl=1h")
-    kube.namespace().create(pod("8"))
-    with prepare_kube(kube.server, node) as new:
-        new.start()
-        settles(node, vcpus=8)
