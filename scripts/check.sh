@@ -73,6 +73,7 @@ else
     step "dashboard's tools" scripts/web.sh install
     start_background lints
     check "hosts and the pool example" scripts/test-integrations.sh "$PROGRAM" -n 3
+    check "HTTP: schemathesis and Prometheus" scripts/test-http.sh "$PROGRAM"
     check "Python client, LiteLLM and the gateway example" scripts/clients/python.sh "$PROGRAM"
     check "TypeScript client" scripts/clients/typescript.sh "$PROGRAM"
     check "dashboard in Chromium" scripts/web.sh test "$PROGRAM"
