@@ -109,20 +109,19 @@ make_deb() {
 
 # A build in the checkout would pack stale generated files, and disturb tests that run there.
 copy_client() { # FOLDER
-    scripts/clients/vendor.sh --check
-    tar -c -C clients --exclude="$1"/{node_modules,dist,build,src/gen,src/quorate/v1,src/quorate/rpc.py} "$1" |
+    tar -c --exclude="clients/$1"/{node_modules,dist,build,src/gen,src/quorate/v1,src/quorate/rpc.py} "clients/$1" proto |
         tar -x -C "$work"
 }
 
 make_wheel() {
     copy_client python
     python3 -m venv "$work/venv"
-    "$work/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$made" "$work/python"
+    "$work/venv/bin/pip" wheel --quiet --disable-pip-version-check --no-deps --wheel-dir "$made" "$work/clients/python"
 }
 
 make_npm() {
     copy_client typescript
-    (cd "$work/typescript" && npm pack --prefer-offline --loglevel=error --pack-destination "$made" >/dev/null)
+    (cd "$work/clients/typescript" && npm pack --prefer-offline --loglevel=error --pack-destination "$made" >/dev/null)
 }
 
 make_chart() { helm package deploy/helm/quorate --destination "$made" >/dev/null; }

@@ -6,6 +6,8 @@
 #
 #   tar, deb           unpack a package of scripts/package.sh, after verifying the checksums
 #   wheel, npm         install a client, and get a grant and a denial from the program of the .tar.gz
+#   sources            install both clients from an archive of the last commit, and the Python client also from a
+#                      source distribution and a git URL
 #   chart              install the chart on a kube-apiserver, and run its pods as processes of that program
 #   examples           run both examples in a clone of the last commit, with that program on the PATH
 #   path               cargo install --path CHECKOUT --locked
@@ -25,7 +27,7 @@ usage() { sed -n '2,/^set /{/^set /d;s/^# \{0,1\}//;p;}' "${BASH_SOURCE[0]}"; }
 steps=() package_options=() packages=""
 while (($# > 0)); do
     case $1 in
-    tar | deb | wheel | npm | chart | examples | path | git) steps+=("$1") ;;
+    tar | deb | wheel | npm | sources | chart | examples | path | git) steps+=("$1") ;;
     --binary)
         [[ -n ${2:-} ]] || die "$1 needs a path"
         package_options=(--binary "$(realpath -m -- "$2")")
@@ -47,7 +49,7 @@ while (($# > 0)); do
     esac
     shift
 done
-((${#steps[@]} > 0)) || steps=(tar deb wheel npm chart examples path git)
+((${#steps[@]} > 0)) || steps=(tar deb wheel npm sources chart examples path git)
 
 mapfile -t session < <(awk '
     /^<!-- first-session -->/ { marked = 1 }
@@ -144,7 +146,7 @@ get_packages() {
     local kinds file
     if [[ -z $packages ]]; then
         packages=$work/made
-        mapfile -t kinds < <(printf '%s\n' tar "${steps[@]}" | grep -vxE 'examples|path|git' | sort -u)
+        mapfile -t kinds < <(printf '%s\n' tar "${steps[@]}" | grep -vxE 'sources|examples|path|git' | sort -u)
         "$QUORATE_ROOT/scripts/package.sh" "${package_options[@]}" --out "$packages" "${kinds[@]}"
     fi
     (cd "$packages" && sha256sum --check --strict SHA256SUMS) || die "the packages do not match SHA256SUMS"
@@ -229,6 +231,27 @@ client.close();
 JAVASCRIPT
     # The new user's PATH may lack Node.js.
     check_client "$(printf %q "$(node --print process.execPath)") npm/reserve.mjs"
+}
+
+# The clients generate their code from proto/, which is outside their folders.
+step_sources() {
+    local source pip=(sources/venv/bin/pip --quiet --disable-pip-version-check)
+    mkdir -p sources/archive
+    git -C "$QUORATE_ROOT" archive HEAD | tar -x -C sources/archive
+    python3 -m venv sources/venv
+    "${pip[@]}" install build
+    sources/venv/bin/python -m build --sdist --outdir sources sources/archive/clients/python >/dev/null
+    for source in ./sources/archive/clients/python sources/quorate-*.tar.gz \
+        "git+file://$QUORATE_ROOT#subdirectory=clients/python"; do
+        "${pip[@]}" install "$source"
+        sources/venv/bin/python -c 'from quorate import rpc; print(rpc.Ledger.Reserve.path)'
+        "${pip[@]}" uninstall --yes quorate
+    done
+
+    (cd sources/archive/clients/typescript && npm pack --prefer-offline --loglevel=error >/dev/null)
+    npm install --prefix sources --prefer-offline --ignore-scripts --no-audit --no-fund --loglevel=error \
+        "$work"/sources/archive/clients/typescript/*.tgz
+    (cd sources && node --input-type=module --eval 'import { Client } from "@quorate/client"; console.log(Client.name)')
 }
 
 step_chart() {

@@ -16,6 +16,14 @@ from hatchling.builders.hooks.plugin.interface import BuildHookInterface
 POSTED_READS = {"Check", "CheckAllocation", "CheckPlacement", "GetStandingLink", "GetWhatIf"}
 
 
+def find_protos(root: Path) -> Path:
+    """A source distribution has its own protos, and a checkout has those of the repository."""
+    for protos in (root / "proto", root.parent.parent / "proto"):
+        if (protos / "quorate/v1").is_dir():
+            return protos
+    raise FileNotFoundError(f"{root}/../../proto is missing: build in a whole checkout, or from a source distribution")
+
+
 def compile_protos(protos: Path, source: Path) -> list[FileDescriptorProto]:
     with tempfile.TemporaryDirectory() as directory:
         descriptors = Path(directory, "descriptors")
@@ -52,9 +60,14 @@ def methods(files: Sequence[FileDescriptorProto]) -> Iterator[str]:
 class Generator(BuildHookInterface[Any]):
     def initialize(self, version: str, build_data: dict[str, Any]) -> None:
         root = Path(self.root)
+        protos = find_protos(root)
+        if self.target_name == "sdist":
+            for folder in ("quorate/v1", "google/api"):
+                build_data["force_include"][str(protos / folder)] = f"proto/{folder}"
+            return
         package = root / "src/quorate"
         if (package / "v1").exists():
             shutil.rmtree(package / "v1")
-        files = compile_protos(root / "proto", package.parent)
+        files = compile_protos(protos, package.parent)
         (package / "v1/__init__.py").write_text("\n".join(messages(files)) + "\n")
         (package / "rpc.py").write_text("\n".join(methods(files)) + "\n")

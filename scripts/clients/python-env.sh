@@ -23,11 +23,11 @@ environment() { # NAME REQUIREMENTS_FILE [REQUIREMENT…]
 
 tools=$(environment tools requirements.txt)/bin
 
-# Builds DIRECTORY/dist/*.whl from a copy of the sources, as a user without the checkout would.
+# Builds DIRECTORY/dist/*.whl from a copy of the sources, laid out like a source distribution.
 build_client() { # DIRECTORY
     local output
     mkdir "$1"
     tar -c -C "$QUORATE_ROOT/clients/python" --exclude={__pycache__,src/quorate/v1,src/quorate/rpc.py} \
-        LICENSE README.md pyproject.toml generate.py examples proto src | tar -x -C "$1"
+        LICENSE README.md pyproject.toml generate.py examples src -C "$QUORATE_ROOT" proto | tar -x -C "$1"
     output=$(cd "$1" && "$tools/hatchling" build --target wheel 2>&1) || die "$output"
 }

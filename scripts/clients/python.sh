@@ -32,7 +32,6 @@ if [[ $mode == lint ]]; then
     exit
 fi
 
-"$QUORATE_ROOT/scripts/clients/vendor.sh" --check
 requirements="requirements-litellm.txt"
 case $mode in
 short) selection=(-m "not full") ;;

@@ -20,12 +20,14 @@ lint() {
     eslint --max-warnings=0 .
 }
 
-# From a copy of the sources alone, as a user without the checkout would.
+# From a copy without the tools and the generated files, as in a fresh checkout.
 build_package() { # DIRECTORY
     rm -rf build
     mkdir build "$1"
-    tar -c --exclude=./{node_modules,dist,build,src/gen} . | tar -x -C "$1"
-    (cd "$1" && PATH=${PATH#*:} npm pack --prefer-offline --loglevel=error --pack-destination "$CLIENT/build" >/dev/null)
+    tar -c -C "$QUORATE_ROOT" --exclude=clients/typescript/{node_modules,dist,build,src/gen} clients/typescript proto |
+        tar -x -C "$1"
+    (cd "$1/clients/typescript" &&
+        PATH=${PATH#*:} npm pack --prefer-offline --loglevel=error --pack-destination "$CLIENT/build" >/dev/null)
     rm -rf "$1"
 }
 
@@ -57,7 +59,6 @@ project=$(mktemp -d)
 trap 'wait; rm -rf "$project"' EXIT
 
 cd "$CLIENT"
-"$QUORATE_ROOT/scripts/clients/vendor.sh" --check
 install_tools
 buf generate
 lint &
