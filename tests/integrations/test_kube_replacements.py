@@ -2,14 +2,11 @@
 
 import json
 import time
-from collections.abc import Iterator
-from pathlib import Path
 
 import pytest
 import yaml
 from kube_promises import STANDBY
 from kube_setup import MANIFESTS, events, prepare_kube, refusal
-from nodes import Nodes, start_nodes
 from queued_jobs import GPUS, LEASES, Job, Pool, becomes, gang, gpu_pod, pod_spec, records
 from queued_pods import booked, deployment, plain_job, queued, running, runs, waits
 
@@ -17,12 +14,6 @@ RECORD = "quorate.io/record"
 RECREATE = {"type": "Recreate"}
 SERVICE = {"apiVersion": "apps/v1", "kind": "Deployment", "name": "serve", "uid": "serve", "controller": True}
 ROLE = "/apis/rbac.authorization.k8s.io/v1/clusterroles/quorate-kube"
-
-
-@pytest.fixture
-def node(request: pytest.FixtureRequest, tmp_path: Path) -> Iterator[Nodes]:
-    with start_nodes(tmp_path / "node", version=getattr(request, "param", None)) as started:
-        yield started
 
 
 def connect(kube, *flags):
@@ -72,17 +63,14 @@ def is_replaced(vision, before, count=4):
 
 
 @pytest.mark.parametrize(
-    ("node", "metadata", "strategy"),
+    ("metadata", "strategy"),
     [
-        pytest.param(None, queued(), RECREATE, id="recreate queued"),
-        pytest.param(None, {}, RECREATE, id="recreate plain"),
-        pytest.param(None, queued(), {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 1}}, id="roll queued"),
+        pytest.param(queued(), RECREATE, id="recreate queued"),
+        pytest.param({}, RECREATE, id="recreate plain"),
+        pytest.param(queued(), {"rollingUpdate": {"maxSurge": 1, "maxUnavailable": 1}}, id="roll queued"),
         # A ReplicaSet backs off after a denied surge pod, as under a ResourceQuota.
-        pytest.param(None, {}, {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}, id="roll plain"),
-        pytest.param(15, queued(), RECREATE, id="version 15 queued"),
-        pytest.param(15, {}, RECREATE, id="version 15 plain"),
+        pytest.param({}, {"rollingUpdate": {"maxSurge": 0, "maxUnavailable": 1}}, id="roll plain"),
     ],
-    indirect=["node"],
 )
 def test_a_rollout_keeps_its_room_and_scaling_down_returns_it(live_kube, metadata, strategy):
     pool, vision = connect(live_kube)
@@ -98,7 +86,6 @@ def test_a_rollout_keeps_its_room_and_scaling_down_returns_it(live_kube, metadat
 
 
 @pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
-@pytest.mark.parametrize("node", [None, 15], ids=["newest", "version 15"], indirect=True)
 def test_a_rollout_that_adds_memory_keeps_its_gpus(live_kube, node, metadata):
     pool, vision = connect(live_kube)
     node.run("quota", "set", "pool/vision", "memory_gb", "4")
@@ -534,7 +521,7 @@ def test_the_scheduler_clears_a_node_of_preemptible_pods(live_kube, node):
     assert "priorityClassName" not in speech.pods()[0]["spec"]
 
 
-def test_the_released_role_still_works_and_is_told_what_it_lacks(control_plane, node):
+def test_a_narrower_role_still_works_and_is_told_what_it_lacks(control_plane, node):
     with prepare_kube(control_plane, node) as kube:
         (role,) = (it for it in yaml.safe_load_all((MANIFESTS / "rbac.yaml").read_text()) if "rules" in it)
         control_plane.call("PATCH", ROLE, {"rules": role["rules"][:1]})

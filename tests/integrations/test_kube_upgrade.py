@@ -1,43 +1,32 @@
-"""`quorate kube` beside a replica of the last release, and across an upgrade of the ledger."""
+"""`quorate kube` beside a replica of the last release, and before an upgrade of the ledger."""
 
 from pathlib import Path
 
 import pytest
 from apiserver import ApiServer
-from harness import eventually
+from harness import PATIENCE
 from kube_setup import Kube, container, events, holds, pod, prepare_kube, refusal, released_program, set_quotas, settles
 from nodes import Nodes, start_nodes
 
 
-def test_a_ledger_at_version_13_is_enforced_and_its_upgrade_noticed(apiserver: ApiServer, tmp_path: Path) -> None:
-    with start_nodes(tmp_path, version=13) as node, prepare_kube(apiserver, node) as kube:
+def test_a_ledger_below_version_16_must_be_upgraded_first(
+    apiserver: ApiServer, tmp_path: Path, monkeypatch: pytest.MonkeyPatch
+) -> None:
+    # Only the last release can still form such a cluster.
+    monkeypatch.setattr("nodes.PROGRAM", released_program("--dev"))
+    with start_nodes(tmp_path, version=15) as node, prepare_kube(apiserver, node) as kube:
         set_quotas(node, "acme", vcpus=8)
-        node.run("booking", "create", "acme:vcpus=4", "--from", "+1d", "--until", "+2d")
         namespace = kube.namespace()
-        gone = namespace.create(pod("2"))
-        namespace.create(pod("1"))
-        kube.start()
-        settles(node, vcpus=3)
-        kube.kill()
-        apiserver.call("DELETE", gone)
-        kube.enforce("--reconcile-every=1s")
-        settles(node, vcpus=1)
-        assert "exceeded quota" in refusal(namespace.try_create(pod("4")))
-        namespace.create(pod("1"))
-        settles(node, vcpus=2)
-        before = holds(node)
-
-        def defers() -> None:
-            path = namespace.create(pod("10m"))
-            newest = holds(node)[-1]
-            apiserver.call("DELETE", path)
-            assert newest["defer_cost"]
+        namespace.create(pod("3"))
+        kube.launch()
+        assert kube.process.wait(PATIENCE) != 0
+        assert "quorate cluster upgrade" in kube.log.read_text()
+        assert holds(node) == []
 
         node.run("cluster", "upgrade")
-        eventually(defers)
-        settles(node, vcpus=2)
-        kube.await_reconcile()
-        assert holds(node) == before
+        kube.enforce()
+        settles(node, vcpus=3)
+        assert "exceeded quota" in refusal(namespace.try_create(pod("6")))
 
 
 @pytest.mark.parametrize("old_admits", [True, False])

@@ -154,7 +154,7 @@ impl Kube {
         };
         // Until then the ledger may show room that existing objects take.
         self.until_ready().await;
-        demand.defer_cost = self.has_version_14();
+
         if kind == Kind::Pod && old.is_none() {
             match (self.missing_requests(client, &demand.scope, &new).await, self.settings.needs_requests) {
                 (Ok(Some(problem)), true) => return Err(Error::Invalid(problem)),
@@ -163,7 +163,7 @@ impl Kube {
             }
             if !self.is_left_to_gang(&demand.new) {
                 demand.booking_id = gangs::booking(&new.metadata.annotations).map_err(Error::Invalid)?;
-                demand.workload = self.has_version_14().then(|| Workload::of_plain(self, &new));
+                demand.workload = Some(Workload::of_plain(self, &new));
             }
         }
         let open_types = if old.is_none() { self.open_types(&demand.new).await? } else { Amounts::new() };
@@ -224,7 +224,7 @@ impl Kube {
             new: self.with_claimant(Footprint::new(kind, new, after.amounts)).await?,
             booking_id: 0,
             is_replica: new.is_replica(),
-            defer_cost: false,
+            defer_cost: true,
             is_dry_run: request.dry_run == Some(true),
         }))
     }

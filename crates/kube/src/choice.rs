@@ -164,7 +164,7 @@ impl Kube {
         let is_plain = self.pods.is_none() || !opts_in;
         let Ok(booking_id) = gangs::booking(&pod.metadata.annotations) else { return Ok(None) };
         let must_draw = booking_id != 0 && !pod.is_replica();
-        if !is_plain || must_draw || !footprint.is_unscheduled || !self.has_version_15() {
+        if !is_plain || must_draw || !footprint.is_unscheduled {
             return Ok(None);
         }
         let open = self.open_types(&footprint).await?;

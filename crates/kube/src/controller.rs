@@ -159,7 +159,7 @@ impl Kube {
             // Under the key of admission, which is spent if a replica that is ahead has released the object.
             (Some(Step::Force(_)), []) => {
                 let is_forced = self.force(object, desired, "", self.condition(object, found), true).await?;
-                Ok(is_forced && self.has_version_14()
+                Ok(is_forced
                     || plan::next_step(desired, &self.holds_of(&self.client, object).await?.holds)?.is_none())
             }
             _ => Ok(false),
@@ -169,10 +169,6 @@ impl Kube {
     pub(super) fn is_left_to_gang(&self, footprint: &Footprint) -> bool {
         let gang = footprint.gang.or_else(|| self.cache.footprint(footprint.claimant.as_ref()?)?.gang);
         self.queues().any(|gangs| Some(gangs.flavor) == gang)
-    }
-
-    fn defers_cost(&self, footprint: &Footprint) -> bool {
-        footprint.is_unscheduled && self.has_version_14()
     }
 
     /// The amounts of an object's own holds, in the ledger's resources.
@@ -188,7 +184,7 @@ impl Kube {
 
     pub(super) async fn desired(&self, scope: &str, footprint: &Footprint) -> Result<Desired, Error> {
         let amounts = self.governed(&self.client, scope, self.convert_placed(footprint).await?).await?;
-        Ok(Desired { scope: scope.to_owned(), amounts, defer_cost: self.defers_cost(footprint) })
+        Ok(Desired { scope: scope.to_owned(), amounts, defer_cost: footprint.is_unscheduled })
     }
 
     /// `None` if the namespace, or the pod of a claim, is newer than the cache.
@@ -220,7 +216,7 @@ impl Kube {
         self.refresh_catalog().await?;
         let footprint = self.with_claimant(Footprint::of(&object.kind, &stored)).await?;
         let amounts = self.governed_now(&self.client, &scope, self.convert_placed(&footprint).await?).await?;
-        Ok(Desired { scope, amounts, defer_cost: self.defers_cost(&footprint) })
+        Ok(Desired { scope, amounts, defer_cost: footprint.is_unscheduled })
     }
 
     fn condition(&self, object: &Reference, found: &v1::ListHoldsResponse) -> Condition {
@@ -228,7 +224,7 @@ impl Kube {
         let epoch_id = Some(found.epoch_id).filter(|id| *id > 0);
         let condition =
             v1::HoldCondition { revision: found.revision, hold_ids, key: self.key(object), epoch_id };
-        self.has_version_14().then(|| Box::new(condition))
+        Some(Box::new(condition))
     }
 
     /// A booking may deny the commit of a hold that is not lasting. Its object exists all the same.
@@ -281,7 +277,7 @@ impl Kube {
             key: self.key(object) + suffix,
             mode: v1::Mode::Force.into(),
             commit: true,
-            lasting: self.has_version_15(),
+            lasting: true,
             if_unchanged,
             ..self.reservation(object, missing)
         };

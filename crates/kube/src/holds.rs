@@ -15,8 +15,6 @@ pub(super) const BASE: &str = "base";
 pub(super) const TERMS: &str = "terms";
 /// The label of a plain replica's hold: the booking that it was granted from.
 pub(super) const BOOKING: &str = "booking";
-/// The most holds that one condition names.
-pub(super) const MAX_CONDITIONS: usize = 64;
 
 pub(super) fn lines(scope: &str, amounts: &Amounts) -> Vec<v1::Line> {
     let lines = amounts.iter().map(|(resource, amount)| v1::Line {

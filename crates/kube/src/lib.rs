@@ -73,7 +73,6 @@ mod webhook;
 mod workload;
 
 use std::collections::BTreeMap;
-use std::sync::atomic::{AtomicU32, Ordering};
 use std::sync::{Arc, Mutex, OnceLock};
 use std::time::Duration;
 
@@ -95,8 +94,9 @@ use self::metrics::Metrics;
 use self::object::Kind;
 use self::pending::Pending;
 use self::queue::Queue;
-pub use self::settings::{ConfigFile, QueueSettings, Settings};
+pub use self::settings::{ConfigFile, Settings};
 
+const MIN_CLUSTER_VERSION: u32 = 16;
 /// The pause after a failure.
 const RETRY: Duration = Duration::from_secs(1);
 /// The resolution of timers.
@@ -110,7 +110,6 @@ pub struct Kube {
     client: Client,
     /// With a timeout that suits a full comparison.
     bulk_client: Client,
-    cluster_version: AtomicU32,
     api: Api,
     cache: Cache,
     queue: Queue,
@@ -146,17 +145,7 @@ impl Kube {
         client: Client,
         bulk_client: Client,
     ) -> Result<Arc<Self>, String> {
-        Self::with_queue(settings, QueueSettings::default(), access, client, bulk_client)
-    }
-
-    pub fn with_queue(
-        settings: Settings,
-        queue: QueueSettings,
-        access: Access,
-        client: Client,
-        bulk_client: Client,
-    ) -> Result<Arc<Self>, String> {
-        let gpu_types = GpuTypes::new(queue.gpu_types);
+        let gpu_types = GpuTypes::new(settings.gpu_types.clone());
         let mut kinds = Vec::from(Kind::ALWAYS);
         for name in &settings.count {
             let problem = || format!("--count {name}: write RESOURCE[.GROUP], like secrets or jobs.batch");
@@ -171,9 +160,12 @@ impl Kube {
                 .queue_jobs
                 .clone()
                 .map(|namespace| Gangs::new(Flavor::Jobs, namespace, &metrics.registry)),
-            pods: queue.queue_pods.map(|namespace| Gangs::new(Flavor::Pods, namespace, &metrics.registry)),
+            pods: settings
+                .queue_pods
+                .clone()
+                .map(|namespace| Gangs::new(Flavor::Pods, namespace, &metrics.registry)),
             gpu_types,
-            ready_timeout_ms: queue.ready_timeout_ms,
+            ready_timeout_ms: settings.ready_timeout_ms,
             standbys: standby::Standbys::default(),
             restore: restore::Restore::default(),
             leaving: recent::Recent::default(),
@@ -186,7 +178,6 @@ impl Kube {
             kinds,
             client,
             bulk_client,
-            cluster_version: AtomicU32::new(0),
             api: Api::new(access)?,
             cache: Cache::default(),
             queue: Queue::default(),
@@ -222,7 +213,6 @@ impl Kube {
             tasks.spawn(Arc::clone(&self).keep_committing());
             tasks.spawn(Arc::clone(&self).keep_renewing());
             tasks.spawn(Arc::clone(&self).keep_time());
-            tasks.spawn(Arc::clone(&self).keep_version_current());
             tasks.spawn(Arc::clone(&self).keep_reviewing_standbys());
             tasks.spawn(Arc::clone(&self).keep_outliving_run_times());
             for gangs in self.queues() {
@@ -244,8 +234,8 @@ impl Kube {
         let system = self.api.get(&Kind::Namespace, "", "kube-system").await?;
         let system = system.ok_or_else(|| Error::Api("there is no namespace kube-system yet".to_owned()))?;
         self.api.discover(&self.kinds).await?;
+        self.check_cluster_version().await?;
         self.refresh_catalog().await?;
-        self.refresh_version().await?;
         Box::pin(gangs::check_setup(self)).await?;
         self.check_permissions().await?;
         self.catalog.check_overrides().map_err(Error::Invalid)?;
@@ -255,35 +245,18 @@ impl Kube {
         Ok(())
     }
 
-    fn has_version_14(&self) -> bool {
-        self.cluster_version.load(Ordering::Relaxed) >= 14
-    }
-
-    fn has_version_15(&self) -> bool {
-        self.cluster_version.load(Ordering::Relaxed) >= 15
-    }
-
-    fn has_version_16(&self) -> bool {
-        self.cluster_version.load(Ordering::Relaxed) >= 16
-    }
-
     fn queues(&self) -> impl Iterator<Item = &Gangs> {
         self.jobs.iter().chain(&self.pods)
     }
 
-    async fn keep_version_current(self: Arc<Self>) {
-        loop {
-            tokio::time::sleep(RETRY).await;
-            if let Err(error) = self.refresh_version().await {
-                self.report("read the cluster version", &error);
-            }
-        }
-    }
-
-    async fn refresh_version(&self) -> Result<(), Error> {
-        if !self.has_version_16() {
-            let time = Box::pin(self.client.get_time(v1::GetTimeRequest {})).await?;
-            self.cluster_version.fetch_max(time.cluster_version, Ordering::Relaxed);
+    /// A cluster version never falls, so one check is enough.
+    async fn check_cluster_version(&self) -> Result<(), Error> {
+        let time = Box::pin(self.client.get_time(v1::GetTimeRequest {})).await?;
+        if time.cluster_version < MIN_CLUSTER_VERSION {
+            return Err(Error::Invalid(format!(
+                "quorate kube needs a ledger at cluster version {MIN_CLUSTER_VERSION} or later; \
+                 run: quorate cluster upgrade"
+            )));
         }
         Ok(())
     }

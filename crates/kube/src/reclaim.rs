@@ -30,7 +30,7 @@ impl Kube {
         standbys: &v1::ListHoldsResponse,
     ) -> Result<(), Error> {
         let mut request = self.standby(workload, claimant(request));
-        if !self.has_version_15() || !self.would_preempt(&mut request).await? {
+        if !self.would_preempt(&mut request).await? {
             return Ok(());
         }
         let (need, queued) = (self.need(workload).await?, standbys.holds.len());

@@ -3,7 +3,7 @@
 //! `Reconcile` needs an inventory that is newer than its revision, and the cache may lag. So the cache only finds
 //! drift. The namespaces that have some are listed anew before anything is repaired.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeSet;
 use std::sync::Arc;
 use std::sync::atomic::Ordering;
 use std::time::Duration;
@@ -16,7 +16,7 @@ use tokio::time::sleep;
 use super::cache::View;
 use super::inventory::{Item, shards};
 use super::object::{Kind, Object, Reference};
-use super::plan::{self, Desired};
+use super::plan;
 use super::queue::Batch;
 use super::{Error, Kube, RETRY};
 
@@ -66,10 +66,7 @@ impl Kube {
         self.node_types.forget();
         self.check_permissions().await?;
         let items = self.inventory(self.cache.snapshot()).await?;
-        let (rest, is_whole) = match self.has_version_14() {
-            true => self.repair_in_ledger(position, items).await?,
-            false => (self.compare_here(items).await?, true),
-        };
+        let (rest, is_whole) = self.repair_in_ledger(position, items).await?;
         if self.sync_all(rest).await {
             Ok(is_whole)
         } else {
@@ -199,34 +196,6 @@ impl Kube {
         if answer.repaired > 0 {
             tracing::info!(forced, released, "repaired the holds of {} objects", answer.repaired);
         }
-    }
-
-    /// The drifted objects. At cluster version 13, `Reconcile` cannot tell which holds belong together.
-    async fn compare_here(&self, items: Vec<Item>) -> Result<Batch, Error> {
-        let (mut holds, mut foreign) = (BTreeMap::<Reference, Vec<v1::Hold>>::new(), 0);
-        for hold in self.list_holds(&self.client, "", |_| true).await?.holds {
-            match self.owner(&hold) {
-                Some(object) => holds.entry(object).or_default().push(hold),
-                None => foreign += 1,
-            }
-        }
-        self.report_foreign(&self.settings.consumer, foreign);
-        let mut drifted = Batch::new();
-        for Item { object, desired } in items {
-            let own = holds.remove(&*object).unwrap_or_default();
-            if let Some(desired) = desired
-                && plan::next_step(&desired, &own)?.is_some()
-            {
-                drifted.insert(Arc::unwrap_or_clone(object), false);
-            }
-            tokio::task::coop::consume_budget().await;
-        }
-        for (object, own) in holds {
-            if plan::next_step(&Desired::default(), &own)?.is_some() {
-                drifted.insert(object, false);
-            }
-        }
-        Ok(drifted)
     }
 
     pub(super) fn report_foreign(&self, consumer: &str, count: u32) {

@@ -37,7 +37,7 @@ impl Kube {
     pub(super) async fn keep_outliving_run_times(self: Arc<Self>) {
         loop {
             tokio::time::sleep(TICK).await;
-            if self.renewals.0.load(Ordering::Relaxed) > SystemClock.now_ms() || !self.has_version_15() {
+            if self.renewals.0.load(Ordering::Relaxed) > SystemClock.now_ms() {
                 continue;
             }
             self.renewals.0.store(u64::MAX, Ordering::Relaxed);

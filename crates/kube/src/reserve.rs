@@ -145,9 +145,10 @@ impl Kube {
             // An outage of the ledger fills the window too, and the failure mode decides then.
             Err(throttled) => return check_as_committed(client, request).await.and(Err(throttled)),
         };
-        let mut reserved = self.reserve_lasting(client, request.clone(), ttl_ms).await;
+        // An object has no end, so it must not backfill before a booking.
+        let request = v1::ReserveRequest { lasting: true, ttl_ms: Some(ttl_ms), ..request };
+        let mut reserved = holds::reserve(client, request.clone()).await;
         if demand.booking_id == 0 {
-            let request = v1::ReserveRequest { lasting: true, ttl_ms: Some(ttl_ms), ..request };
             reserved = Box::pin(self.with_standby(demand, request, reserved)).await;
         }
         let grant = reserved?;
@@ -162,25 +163,6 @@ impl Kube {
             warnings.push(OUTLIVES_RUN.to_owned());
         }
         Ok(Some(warnings))
-    }
-
-    /// An object has no end, so it must not backfill before a booking.
-    async fn reserve_lasting(
-        &self,
-        client: &Client,
-        request: v1::ReserveRequest,
-        ttl_ms: u64,
-    ) -> Result<v1::ReserveResponse, Error> {
-        let lasting = self.has_version_14();
-        if !lasting
-            && let Err(error) = check_as_committed(client, request.clone()).await
-            // The reservation meets a hard limit too, and records the denial.
-            && !matches!(error.reason(), Some(Reason::Denied(denied))
-                if denied.blocking.iter().any(|blocking| blocking.rule() == v1::Rule::HardLimit))
-        {
-            return Err(error);
-        }
-        holds::reserve(client, v1::ReserveRequest { lasting, ttl_ms: Some(ttl_ms), ..request }).await
     }
 
     /// An update is admitted anew after each conflict. Only one attempt can be stored, so they share a hold.

@@ -23,6 +23,11 @@ pub struct Settings {
     pub needs_requests: bool,
     /// The namespace for the Leases of queued Jobs. Without it no Job is queued.
     pub queue_jobs: Option<String>,
+    /// The namespace for the Leases of queued pods. Without it no pod is queued.
+    pub queue_pods: Option<String>,
+    /// The time in which a gang must first become ready; 0 for no limit.
+    pub ready_timeout_ms: u64,
+    pub gpu_types: BTreeMap<String, BTreeMap<String, String>>,
 }
 
 #[derive(Default, Deserialize)]
@@ -31,56 +36,32 @@ pub struct ConfigFile {
     /// Resources of the ledger by their names in Kubernetes; "" is not counted.
     pub resources: BTreeMap<String, String>,
     pub log: LogSettings,
-}
-
-/// The settings of the queues, beside [`Settings::queue_jobs`].
-#[derive(Default)]
-#[non_exhaustive]
-pub struct QueueSettings {
-    /// The namespace for the Leases of queued pods. Without it no pod is queued.
-    pub queue_pods: Option<String>,
-    /// The time in which a gang must first become ready; 0 for no limit.
-    pub ready_timeout_ms: u64,
     /// Node labels by the ledger's resource for a GPU type.
     pub gpu_types: BTreeMap<String, BTreeMap<String, String>>,
 }
 
-#[derive(Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct Tables {
-    resources: BTreeMap<String, String>,
-    log: LogSettings,
-    gpu_types: BTreeMap<String, BTreeMap<String, String>>,
-}
-
 impl ConfigFile {
     pub fn read(path: &Path) -> Result<Self, String> {
-        Ok(Self::read_with_queue(path)?.0)
-    }
-
-    /// Also the file's part of the queue settings.
-    pub fn read_with_queue(path: &Path) -> Result<(Self, QueueSettings), String> {
         let text = source::read(path).map_err(|error| format!("read {}: {error}", path.display()))?;
         // A line break in an error is printed as one only before an indent.
         Self::parse(&text)
             .map_err(|problem| format!("{}: {}", path.display(), problem.trim_end().replace('\n', "\n  ")))
     }
 
-    pub(super) fn parse(text: &str) -> Result<(Self, QueueSettings), String> {
-        let Tables { resources, log, gpu_types } =
-            toml::from_str(text).map_err(|error| match error.message() {
-                "invalid type: map, expected a string" => format!("{error}put a name with dots in quotes"),
-                _ => source::explain(&error),
-            })?;
-        if let Some((name, _)) = gpu_types.iter().find(|(_, labels)| labels.is_empty()) {
+    pub(super) fn parse(text: &str) -> Result<Self, String> {
+        let file: Self = toml::from_str(text).map_err(|error| match error.message() {
+            "invalid type: map, expected a string" => format!("{error}put a name with dots in quotes"),
+            _ => source::explain(&error),
+        })?;
+        if let Some((name, _)) = file.gpu_types.iter().find(|(_, labels)| labels.is_empty()) {
             return Err(format!("gpu_types.{name}: name at least one node label"));
         }
-        match resources.keys().find(|name| !kubernetes::is_counted(name)) {
+        match file.resources.keys().find(|name| !kubernetes::is_counted(name)) {
             Some(name) => Err(format!(
                 "resources: nothing is counted as {name:?}; write a name like \"requests.cpu\", \
                  \"requests.amd.com/gpu\" or \"pods\""
             )),
-            None => Ok((Self { resources, log }, QueueSettings { gpu_types, ..QueueSettings::default() })),
+            None => Ok(file),
         }
     }
 }

@@ -28,8 +28,6 @@ pub(super) struct Standbys {
     /// The jobs that have a standby, with the number of usable ones. Other admissions need no further call.
     jobs: Mutex<BTreeMap<String, usize>>,
     review_due: Notify,
-    /// Before cluster version 16 a swap takes two steps, between which the ledger would deny another.
-    pub swapping: tokio::sync::Mutex<()>,
 }
 
 type Reserved = Result<v1::ReserveResponse, Error>;
@@ -225,7 +223,7 @@ impl Kube {
 
     /// Whether the room of a plain pod passes to its replacement.
     pub(super) fn keeps_room(&self, workload: &Workload) -> bool {
-        workload.is_service() && self.has_version_14() && self.may_get(workload.kind_and_name().0)
+        workload.is_service() && self.may_get(workload.kind_and_name().0)
     }
 
     async fn after_denial(
@@ -254,9 +252,7 @@ impl Kube {
 
     pub(super) async fn keep_reviewing_standbys(self: Arc<Self>) {
         loop {
-            if self.has_version_14()
-                && let Err(error) = Box::pin(self.review_standbys()).await
-            {
+            if let Err(error) = Box::pin(self.review_standbys()).await {
                 self.report("list standbys", &error);
             }
             let _is_late = tokio::time::timeout(POLL, self.standbys.review_due.notified()).await;

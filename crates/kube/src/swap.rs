@@ -1,7 +1,5 @@
 //! A swap passes room from some holds to a new one in one step, so that no waiter gets it in between.
 
-use std::time::Duration;
-
 use quorate_base::reason;
 use quorate_client::v1;
 use quorate_client::v1::batch_command::Command;
@@ -12,8 +10,6 @@ use crate::{Error, Kube, holds};
 
 const GROWTH_FAMILY: &str = "kube-growth";
 const GROWTH_TTL_MS: u64 = 5_000;
-/// The time that another replica takes for the two steps of a swap before cluster version 16.
-const OTHER_REPLICAS_SWAP: Duration = Duration::from_millis(200);
 
 impl Kube {
     /// Reserves `request` in exchange for as much of `old` as it needs, unless those holds have changed.
@@ -41,7 +37,6 @@ impl Kube {
                 givers.push(hold);
             }
         }
-        let _turn = if self.has_version_16() { None } else { Some(self.standbys.swapping.lock().await) };
         let Some(scope) = scope.filter(|_| !lacking.is_empty()) else {
             return Box::pin(self.swap_equal(&givers, returns, request)).await;
         };
@@ -77,7 +72,6 @@ impl Kube {
             matches!(rule, v1::Rule::Earmarked | v1::Rule::Rate)
                 || is_same_run && rule == v1::Rule::Guaranteed
         };
-        let mut may_be_counted_twice = !self.has_version_16();
         while let Err(error) = self.exchange(&returns, &request, None).await {
             match error.reason() {
                 Some(Reason::TtlTooLong(limit)) => request.ttl_ms = Some(limit.maximum_ms),
@@ -88,32 +82,10 @@ impl Kube {
                 {
                     request.set_mode(v1::Mode::Force);
                 }
-                Some(Reason::Denied(_)) if std::mem::take(&mut may_be_counted_twice) => {
-                    tokio::time::sleep(OTHER_REPLICAS_SWAP).await;
-                }
                 _ => return Err(error),
             }
         }
-        if key.is_empty() || self.has_version_16() {
-            return self.exchange(&returns, &request, Some(key)).await;
-        }
-
-        // Before cluster version 16 the key of a batch names no hold, so the room is briefly counted twice.
-        let if_unchanged = Some(Box::new(v1::HoldCondition {
-            revision: givers.iter().map(|hold| hold.revision).max().unwrap_or(0),
-            epoch_id: givers.first().map(|hold| hold.epoch_id).filter(|id| *id > 0),
-            hold_ids: givers.iter().map(|hold| hold.hold_id).take(holds::MAX_CONDITIONS).collect(),
-            ..Default::default()
-        }));
-        let request = v1::ReserveRequest { key, mode: v1::Mode::Force.into(), if_unchanged, ..request };
-        let grant = Box::pin(holds::reserve(&self.client, request)).await?;
-        let returned = self.batch(returns).await?.into_iter().try_for_each(|it| holds::outcome(it).map(drop));
-        // Another replica has taken the same room. A replayed grant is that replica's own.
-        if returned.is_err() && !grant.replayed {
-            self.release(grant.hold_id, None).await?;
-            returned?;
-        }
-        Ok(grant)
+        self.exchange(&returns, &request, Some(key)).await
     }
 
     /// A dry run unless there is a key, which may be empty.

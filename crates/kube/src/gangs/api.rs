@@ -66,9 +66,6 @@ pub(crate) async fn check_setup(kube: &Kube) -> Result<(), Error> {
 async fn check_queue(kube: &Kube, Gangs { flavor, namespace, .. }: &Gangs) -> Result<(), Error> {
     let (name, workloads) = if *flavor == Flavor::Jobs { ("jobs", JOBS) } else { ("pods", PODS) };
     let invalid = |problem: &str| Err(Error::Invalid(format!("--queue-{name} {namespace}: {problem}")));
-    if !kube.has_version_14() {
-        return invalid("it needs cluster version 14");
-    }
     if kube.api.get(&Kind::Namespace, "", namespace).await?.is_none() {
         return invalid("there is no such namespace");
     }

@@ -127,7 +127,7 @@ impl PodSet {
             choices.push((pinned, amounts));
         }
         let may_choose = terms.booking_id == 0 || self.service.is_some();
-        let most = if may_choose && kube.has_version_15() { MAX_ALTERNATIVES } else { 1 };
+        let most = if may_choose { MAX_ALTERNATIVES } else { 1 };
         if choices.len() > most {
             return Err(Error::Invalid(format!("name at most {most} of the GPU types in {GPU_TYPES}")));
         }
@@ -234,7 +234,7 @@ impl Gang<'_> {
                 Err(error) if error.precondition() == reason::RUN_TOO_LONG && request.run_ms.is_some() => {
                     request.run_ms = None;
                 }
-                // From cluster version 16 on, a draw queues for the amounts that are not booked.
+                // A draw queues for the amounts that are not booked.
                 Err(denial)
                     if request.wait_ms.is_none() && matches!(denial.reason(), Some(Reason::Denied(_))) =>
                 {

@@ -105,7 +105,7 @@ fn growth_is_not_offset_by_what_shrinks() {
 }
 
 fn catalog(config: &str, resources: &[(&str, &str, u32)]) -> Catalog {
-    let catalog = Catalog::new(ConfigFile::parse(config).unwrap().0.resources);
+    let catalog = Catalog::new(ConfigFile::parse(config).unwrap().resources);
     let resources = resources.iter().map(|&(name, unit, decimals)| v1::Resource {
         name: name.to_owned(),
         unit: unit.to_owned(),

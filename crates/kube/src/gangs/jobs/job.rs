@@ -120,11 +120,7 @@ impl Job {
         if self.slots() > MAX_SLOTS {
             return Err(format!("a Job with {QUEUE} runs at most {MAX_SLOTS} pods at once"));
         }
-        let seconds = self
-            .spec
-            .active_deadline_seconds
-            .filter(|_| kube.has_version_15())
-            .and_then(|it| i32::try_from(it).ok());
+        let seconds = self.spec.active_deadline_seconds.and_then(|it| i32::try_from(it).ok());
         let run_ms = seconds.map(|it| {
             (u64::from(it.unsigned_abs()) * 1_000 + START_SLACK_MS)
                 .saturating_add(self.spec.template.grace_period_ms())

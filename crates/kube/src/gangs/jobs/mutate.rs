@@ -25,9 +25,7 @@ pub(in crate::gangs) async fn mutate(kube: &Kube, job: &Job, old: Option<&Job>) 
     }
     let mut warnings = Vec::new();
     let deadline = |job: &Job| job.spec.active_deadline_seconds.unwrap_or(i64::MAX);
-    if kube.has_version_15()
-        && old.is_some_and(|old| old.is_adopted() && !old.spec.suspend && deadline(job) > deadline(old))
-    {
+    if old.is_some_and(|old| old.is_adopted() && !old.spec.suspend && deadline(job) > deadline(old)) {
         warnings.push("the Job's grant ends with its earlier deadline, and it then queues again".to_owned());
     }
     let mut patch = if must_wait(kube, jobs, job, old).await? { suspension(job) } else { Vec::new() };

@@ -135,7 +135,7 @@ impl<'a> Snapshot<'a> {
             let deadline_ms = u64::from(u32::try_from(pod.spec.active_deadline_seconds?).ok()?) * 1_000;
             Some(longest.max((deadline_ms + SCHEDULING_MS).saturating_add(pod.grace_period_ms())))
         });
-        let run_ms = run_ms.filter(|_| terms.booking_id != 0 && kube.has_version_15());
+        let run_ms = run_ms.filter(|_| terms.booking_id != 0);
         let is_lasting = members.iter().all(|pod| pod.spec.restart_policy == "Always");
         let may_leave = terms.booking_id != 0 && members.iter().all(|pod| pod.is_replica());
         Ok(PodSet {

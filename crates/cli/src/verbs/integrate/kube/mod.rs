@@ -149,10 +149,8 @@ impl ServeArgs {
         global: &Global,
         credentials: &Credentials,
     ) -> Result<(), Failure> {
-        let file =
-            self.config.as_deref().map(ConfigFile::read_with_queue).transpose().map_err(Failure::Usage)?;
-        let (ConfigFile { resources, log }, mut queue) = file.unwrap_or_default();
-        (queue.queue_pods, queue.ready_timeout_ms) = (self.queue_pods.clone(), self.ready_timeout);
+        let file = self.config.as_deref().map(ConfigFile::read).transpose().map_err(Failure::Usage)?;
+        let ConfigFile { resources, log, gpu_types } = file.unwrap_or_default();
         let settings = Settings {
             consumer: format!("kube/{}", self.cluster),
             fails_open: self.fail.eq_ignore_ascii_case("open"),
@@ -163,17 +161,14 @@ impl ServeArgs {
             count: self.count.clone(),
             needs_requests: self.missing_requests.eq_ignore_ascii_case("refuse"),
             queue_jobs: self.queue_jobs.clone(),
+            queue_pods: self.queue_pods.clone(),
+            ready_timeout_ms: self.ready_timeout,
+            gpu_types,
         };
         let tls = self.tls()?;
         let access = self.kubeconfig.clone().map_or(Access::InCluster, Access::Kubeconfig);
-        let kube = Kube::with_queue(
-            settings,
-            queue,
-            access,
-            context.client.clone(),
-            bulk_client(global, credentials)?,
-        )
-        .map_err(Failure::Usage)?;
+        let kube = Kube::new(settings, access, context.client.clone(), bulk_client(global, credentials)?)
+            .map_err(Failure::Usage)?;
         telemetry::init(&log).map_err(|error| Failure::Usage(error.to_string()))?;
         let (mut interrupt, mut terminate) =
             (signal(SignalKind::interrupt())?, signal(SignalKind::terminate())?);
