@@ -82,6 +82,9 @@ def check_workloads(pods: Pods, workloads: list[Workload]) -> None:
 def check_ledger(pool: Pool, pods: Pods, workloads: list[Workload]) -> None:
     granted, standbys, waiters = read_holds(pool)
     assert amounts(granted, "used") == pods.gpus, f"running pods are not counted once: {pods.gpus}"
+    # After a restore the sums can be right before any repair, since a replaced pod has the size of its replacement.
+    counted = {hold["labels"]["uid"] for hold in granted if hold["consumer"] == "kube/eu"}
+    assert counted <= {pod["metadata"]["uid"] for pod in pods.live}, "a pod that is gone has a hold"
     assert not standbys and not amounts(granted, "held").total(), "room is kept that no pod takes"
     assert not any(hold["defer_cost"] for hold in granted), "running pods do not pay"
     jobs, others = Counter[str](), Counter[str]()

@@ -59,10 +59,12 @@ class Trial:
                 assert before.uids(workload) <= self.pods.uids(workload), f"pods were stopped: {workload}"
 
     def cut_backoffs(self):
-        """Any update makes a controller retry a refused pod, which could otherwise take minutes."""
-        for plural in ("replicasets", "statefulsets"):
+        """Any update makes a controller try again, which could otherwise take minutes."""
+        for plural in ("replicasets", "statefulsets", "deployments"):
             for owner in self.server.call("GET", f"/apis/apps/v1/{plural}").json()["items"]:
-                if owner["spec"]["replicas"] > owner["status"]["replicas"]:
+                # Kubernetes overlooks the end of the old pods of a Recreate rollout while a failed pod remains.
+                may_wait = plural != "deployments" or owner["spec"]["strategy"]["type"] == "Recreate"
+                if may_wait and owner["spec"]["replicas"] > owner["status"].get("replicas", 0):
                     path = "/apis/apps/v1/namespaces/{namespace}/{0}/{name}".format(plural, **owner["metadata"])
                     self.server.call(
                         "PATCH", path, {"metadata": {"annotations": {"at": str(time.time())}}}, check=False
