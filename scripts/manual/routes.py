@@ -75,7 +75,7 @@ def main() -> None:
         for method, operation in operations.items():
             sections[operation["tags"][0]][f"{method.upper()} {path}"] = first_sentence(operation["description"])
     sections["Pages and metrics"] = checked(PAGES, "crates/server/src/api/http/pages.rs")
-    sections["The Kubernetes webhook"] = checked(WEBHOOK, "crates/kube/src/webhook.rs")
+    sections["The Kubernetes webhook"] = checked(WEBHOOK, "crates/kube/src/admission/webhook.rs")
     print(INTRODUCTION)
     for title, routes in sections.items():
         print(f"\n## {title}\n\n| route | purpose |\n|---|---|")

@@ -27,50 +27,14 @@
 #![warn(unreachable_pub, clippy::unwrap_used)]
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
+mod accounting;
 mod admission;
 mod api;
-mod cache;
-mod catalog;
-mod choice;
-mod claims;
-mod cleanup;
-mod confirm;
+mod common;
 mod controller;
-mod draw;
-mod eligible;
-mod error;
-mod gangs;
-mod gpu_types;
-mod holds;
-mod informer;
-mod inventory;
-mod kind;
-mod kubeconfig;
-mod metrics;
-mod object;
-mod pending;
-mod permissions;
-mod placement;
-mod plan;
+mod ledger;
+mod model;
 mod queue;
-mod raw;
-mod recent;
-mod reclaim;
-mod reconcile;
-mod renewal;
-mod reserve;
-mod resources;
-mod restore;
-mod settings;
-mod standby;
-mod swap;
-#[cfg(test)]
-mod tests;
-mod transport;
-mod uncounted;
-mod usage;
-mod webhook;
-mod workload;
 
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, OnceLock};
@@ -82,19 +46,26 @@ use quorate_process::tls::Tls;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 
-use self::api::Api;
-use self::cache::Cache;
-use self::catalog::Catalog;
-pub use self::cleanup::{holds_of_cluster, release_hold};
-pub use self::error::Error;
-use self::gangs::{Flavor, Gangs};
-use self::gpu_types::GpuTypes;
-pub use self::kubeconfig::Access;
-use self::metrics::Metrics;
-use self::object::Kind;
-use self::pending::Pending;
-use self::queue::Queue;
-pub use self::settings::{ConfigFile, Settings};
+use self::accounting::{standby, supply};
+use self::admission::{uncounted, webhook};
+use self::api::cache::Cache;
+use self::api::client::Api;
+pub use self::api::kubeconfig::Access;
+use self::api::permissions;
+pub use self::common::error::Error;
+use self::common::metrics::Metrics;
+use self::common::recent;
+pub use self::common::settings::{ConfigFile, Settings};
+use self::controller::pending::Pending;
+use self::controller::work_queue::Queue;
+use self::controller::{informer, renewal};
+use self::ledger::catalog::Catalog;
+pub use self::ledger::cleanup::{holds_of_cluster, release_hold};
+use self::model::gpu_types::GpuTypes;
+use self::model::kind::Kind;
+use self::model::marks::Flavor;
+use self::model::{placement, workload};
+use self::queue::{Gangs, restore};
 
 const MIN_CLUSTER_VERSION: u32 = 16;
 /// The pause after a failure.
@@ -126,7 +97,7 @@ pub struct Kube {
     leaving: recent::Recent<workload::Workload>,
     renewals: renewal::Renewals,
     node_types: placement::NodeTypes,
-    schedulable: choice::Schedulable,
+    schedulable: supply::Schedulable,
     missing_permissions: permissions::Missing,
     catalog: Catalog,
     warning_log: uncounted::WarningLog,
@@ -171,7 +142,7 @@ impl Kube {
             leaving: recent::Recent::default(),
             renewals: renewal::Renewals::default(),
             node_types: placement::NodeTypes::default(),
-            schedulable: choice::Schedulable::default(),
+            schedulable: supply::Schedulable::default(),
             missing_permissions: permissions::Missing::default(),
             warning_log: uncounted::WarningLog::default(),
             settings,
@@ -216,7 +187,7 @@ impl Kube {
             tasks.spawn(Arc::clone(&self).keep_reviewing_standbys());
             tasks.spawn(Arc::clone(&self).keep_outliving_run_times());
             for gangs in self.queues() {
-                tasks.spawn(gangs::run(Arc::clone(&self), gangs.flavor));
+                tasks.spawn(queue::run(Arc::clone(&self), gangs.flavor));
             }
             Ok(tasks.join_next().await)
         };
@@ -236,7 +207,7 @@ impl Kube {
         self.api.discover(&self.kinds).await?;
         self.check_cluster_version().await?;
         self.refresh_catalog().await?;
-        Box::pin(gangs::check_setup(self)).await?;
+        Box::pin(queue::check_setup(self)).await?;
         self.check_permissions().await?;
         self.catalog.check_overrides().map_err(Error::Invalid)?;
         // Shows a missing permission at once.

@@ -1,0 +1,3 @@
+pub(crate) mod claims;
+pub(crate) mod standby;
+pub(crate) mod supply;

@@ -1,0 +1,250 @@
+//! Turns usage into amounts of the ledger's resources, and leaves out those that no quota governs.
+
+use std::collections::BTreeMap;
+use std::sync::{Arc, Mutex, MutexGuard};
+use std::time::Duration;
+
+use quorate_base::reason;
+use quorate_client::v1::rejection::Reason;
+use quorate_client::{Client, ClientError, v1};
+use rust_decimal::Decimal;
+use tokio::time::Instant;
+
+use super::holds::lines;
+use super::resources::Resources;
+use crate::Kube;
+use crate::common::error::Error;
+use crate::model::gpu_types::GpuTypes;
+use crate::model::kind::Kind;
+use crate::model::object::{Object, Texts};
+use crate::model::usage::{Amounts, pod, scopes};
+
+/// How long a new resource or quota may go unnoticed.
+const FRESH: Duration = Duration::from_secs(2);
+
+/// The most lines of a reservation.
+const MAX_LINES: usize = 64;
+
+pub(crate) struct Catalog {
+    overrides: Texts,
+    kinds: Vec<Kind>,
+    gpu_types: GpuTypes,
+    known: Mutex<Known>,
+}
+
+#[derive(Default)]
+struct Known {
+    resources: Resources,
+    /// By scope and resource.
+    quotas: BTreeMap<(String, String), Quota>,
+}
+
+enum Quota {
+    /// Needs no expiry: a reservation is rejected once it is untrue.
+    Present,
+    Absent(Instant),
+}
+
+impl Catalog {
+    pub(crate) fn new(overrides: Texts) -> Self {
+        Self {
+            overrides,
+            kinds: Kind::ALWAYS.into(),
+            gpu_types: GpuTypes::default(),
+            known: Mutex::default(),
+        }
+    }
+
+    /// Adds the kinds of `--count`, and the GPU types.
+    pub(crate) fn counting(mut self, kinds: Vec<Kind>, gpu_types: GpuTypes) -> Self {
+        self.gpu_types = gpu_types;
+        self.kinds.extend(kinds);
+        self
+    }
+
+    fn known(&self) -> MutexGuard<'_, Known> {
+        self.known.lock().expect("nothing panics while it holds the catalog")
+    }
+
+    /// Returns whether that is a change.
+    pub(crate) fn set_resources(&self, resources: Vec<v1::Resource>) -> bool {
+        let resources = Resources::new(self.overrides.clone(), resources);
+        if self.known().resources == resources {
+            return false;
+        }
+        for (name, kind) in resources.names() {
+            if self.kinds.iter().all(|counted| counted.name() != kind) {
+                tracing::warn!("{name} is not counted without --count {kind}");
+            }
+        }
+        self.known().resources = resources;
+        true
+    }
+
+    pub(crate) fn forget_quotas(&self) {
+        self.known().quotas.clear();
+    }
+
+    pub(crate) fn check_overrides(&self) -> Result<(), String> {
+        if let Some(name) = self.gpu_types.names().iter().find(|name| !self.is_capacity(name)) {
+            return Err(format!(
+                "gpu_types.{name}: the ledger has no such capacity; see: quorate resource list"
+            ));
+        }
+        for (name, resource) in self.overrides.iter().filter(|(_, resource)| !resource.is_empty()) {
+            if self.convert(&Amounts::from([(name.clone(), Decimal::ONE)]))?.is_empty() {
+                return Err(format!(
+                    "resources.{name:?}: the ledger has no capacity {resource:?}; see: quorate resource list"
+                ));
+            }
+        }
+        Ok(())
+    }
+
+    /// From names and units of Kubernetes to those of the ledger.
+    pub(crate) fn convert(&self, usage: &Amounts) -> Result<Amounts, String> {
+        let mut amounts = self.known().resources.convert(usage)?;
+        amounts.extend(self.gpu_types.convert(usage).into_iter().filter(|(name, _)| self.is_capacity(name)));
+        Ok(amounts)
+    }
+
+    pub(crate) fn resource_for(&self, name: &str) -> Option<String> {
+        self.known().resources.resource_for(name)
+    }
+
+    pub(crate) fn is_object_count(&self, resource: &str) -> bool {
+        self.known().resources.is_object_count(resource)
+    }
+
+    pub(crate) fn is_capacity(&self, resource: &str) -> bool {
+        self.known().resources.capacities.contains_key(resource)
+    }
+
+    /// The governed amounts, unless the ledger has to be asked.
+    fn governed(&self, scope: &str, amounts: &Amounts) -> Option<Amounts> {
+        let (known, mut governed) = (self.known(), amounts.clone());
+        for resource in amounts.keys() {
+            match known.quotas.get(&(scope.to_owned(), resource.clone()))? {
+                Quota::Present => {}
+                Quota::Absent(at) if at.elapsed() > FRESH => return None,
+                Quota::Absent(_) => {
+                    governed.remove(resource);
+                }
+            }
+        }
+        Some(governed)
+    }
+}
+
+impl Kube {
+    pub(crate) async fn keep_catalog_current(self: Arc<Self>) {
+        loop {
+            tokio::time::sleep(FRESH).await;
+            if let Err(error) = self.refresh_catalog().await {
+                self.report("list resources", &error);
+            }
+        }
+    }
+
+    pub(crate) async fn refresh_catalog(&self) -> Result<(), Error> {
+        let (mut resources, mut token) = (Vec::new(), String::new());
+        loop {
+            let mut page = Box::pin(self.client.list_resources(1_000, &token)).await?;
+            resources.append(&mut page.resources);
+            token = page.next_page_token;
+            if token.is_empty() {
+                break;
+            }
+        }
+        if self.catalog.set_resources(resources) {
+            self.cache.reconcile_due.notify_one();
+        }
+        Ok(())
+    }
+
+    /// Names the containers that escape a quota on CPU or memory, in the words of a `ResourceQuota`.
+    pub(crate) async fn missing_requests(
+        &self,
+        client: &Client,
+        scope: &str,
+        object: &Object,
+    ) -> Result<Option<String>, Error> {
+        let mut missing = Vec::new();
+        for (name, containers) in pod::unspecified(object) {
+            let mut probe = scopes::markers(&Kind::Pod, object);
+            probe.insert(name.to_owned(), Decimal::ONE);
+            let probe = self.catalog.convert(&probe).map_err(Error::Invalid)?;
+            // A remembered quota is confirmed, since no reservation would show that it was deleted.
+            let probe = self.catalog.governed(scope, &probe).unwrap_or(probe);
+            if !self.governed_now(client, scope, probe).await?.is_empty() {
+                missing.push(format!("{name} for: {}", containers.join(",")));
+            }
+        }
+        Ok((!missing.is_empty())
+            .then(|| format!("failed quota: {scope}: must specify {}", missing.join("; "))))
+    }
+
+    /// The amounts that have a quota at or above the scope, from memory if possible.
+    pub(crate) async fn governed(
+        &self,
+        client: &Client,
+        scope: &str,
+        amounts: Amounts,
+    ) -> Result<Amounts, Error> {
+        match self.catalog.governed(scope, &amounts) {
+            Some(governed) => Ok(governed),
+            None => self.governed_now(client, scope, amounts).await,
+        }
+    }
+
+    /// Asks with a dry run, which also knows of quotas above a tenant's subtree.
+    pub(crate) async fn governed_now(
+        &self,
+        client: &Client,
+        scope: &str,
+        mut amounts: Amounts,
+    ) -> Result<Amounts, Error> {
+        let mut absent = Vec::new();
+        // The quota scopes of other namespaces may select an object any number of times.
+        for lines in lines(scope, &amounts).chunks(MAX_LINES) {
+            absent.append(&mut ungoverned(client, lines.to_vec()).await?);
+        }
+        let mut known = self.catalog.known();
+        amounts.retain(|resource, _| {
+            let is_governed = !absent.contains(resource);
+            let quota = if is_governed { Quota::Present } else { Quota::Absent(Instant::now()) };
+            let before = known.quotas.insert((scope.to_owned(), resource.clone()), quota);
+            if is_governed && matches!(before, Some(Quota::Absent(_))) {
+                self.cache.reconcile_due.notify_one();
+            }
+            is_governed
+        });
+        Ok(amounts)
+    }
+}
+
+/// The resources of the lines that have no quota. A long rejection is truncated, so the rest is checked again.
+async fn ungoverned(client: &Client, mut lines: Vec<v1::Line>) -> Result<Vec<String>, Error> {
+    let mut absent = Vec::new();
+    loop {
+        let request = v1::ReserveRequest { lines: lines.clone(), commit: true, ..Default::default() };
+        let Err(error) = Box::pin(client.check(request)).await.map_err(Error::from) else {
+            return Ok(absent);
+        };
+        let Error::Ledger(ClientError::Rejected { rejection: Some(rejection), .. }) = &error else {
+            return Err(error);
+        };
+        match &rejection.reason {
+            Some(Reason::UnknownQuotas(unknown)) if !unknown.quotas.is_empty() => {
+                absent.extend(unknown.quotas.iter().map(|quota| quota.resource.clone()));
+            }
+            Some(Reason::Denied(_) | Reason::Locked(_)) => return Ok(absent),
+            _ if error.precondition() == reason::TOO_MANY_HOLDS => return Ok(absent),
+            _ => return Err(error),
+        }
+        if rejection.omitted == 0 {
+            return Ok(absent);
+        }
+        lines.retain(|line| !absent.contains(&line.resource));
+    }
+}

@@ -1,0 +1,71 @@
+//! Mutating admission: keeps a Job suspended until it has its grant. The limit does not depend on it; see `draw`.
+
+use serde_json::{Value, json};
+
+use super::Job;
+use crate::Kube;
+use crate::common::error::Error;
+use crate::model::object::Metadata;
+use crate::queue::admission::{Mutation, preemptible_class};
+use crate::queue::terms::{GROUP, STATUS, SUSPENDED};
+use crate::queue::{Gangs, QUEUE};
+
+pub(in crate::queue) async fn mutate(kube: &Kube, job: &Job, old: Option<&Job>) -> Result<Mutation, Error> {
+    let Some(jobs) = &kube.jobs else {
+        return Ok(Mutation::default());
+    };
+    // A Job without labels gets those of its template, and a group may span several Jobs.
+    let Metadata { labels, annotations, .. } = &job.spec.template.metadata;
+    if old.is_none()
+        && job.has_queued_template(kube)
+        && job.opts_in() == Ok(true)
+        && (labels.contains_key(GROUP) || annotations.contains_key(GROUP))
+    {
+        let path = format!("/metadata/labels/{}", QUEUE.replace('/', "~1"));
+        return Ok((Some(json!([{ "op": "add", "path": path, "value": "false" }])), Vec::new()));
+    }
+    let mut warnings = Vec::new();
+    let deadline = |job: &Job| job.spec.active_deadline_seconds.unwrap_or(i64::MAX);
+    if old.is_some_and(|old| old.is_adopted() && !old.spec.suspend && deadline(job) > deadline(old)) {
+        warnings.push("the Job's grant ends with its earlier deadline, and it then queues again".to_owned());
+    }
+    let mut patch = if must_wait(kube, jobs, job, old).await? { suspension(job) } else { Vec::new() };
+    if old.is_none() && job.is_eligible() && job.terms(kube).is_ok_and(|terms| terms.is_preemptible) {
+        patch.extend(preemptible_class(kube, &job.spec.template, "/spec/template/spec").await?);
+    }
+    Ok(((!patch.is_empty()).then(|| patch.into()), warnings))
+}
+
+async fn must_wait(kube: &Kube, jobs: &Gangs, job: &Job, old: Option<&Job>) -> Result<bool, Error> {
+    let problem =
+        |job: &Job| job.opts_in().err().or_else(|| job.terms(kube).err().filter(|_| job.is_eligible()));
+    // An old problem must not keep a finalizer from being removed.
+    if let Some(problem) = problem(job).filter(|new| old.and_then(problem).as_ref() != Some(new)) {
+        return Err(Error::Invalid(problem));
+    }
+    let Some(old) = old else { return Ok(job.is_eligible() && !job.spec.suspend) };
+    if old.has_ended() {
+        return Ok(false);
+    }
+    if (old.is_adopted() || old.wants_room()) && old.opts_in() == Ok(true) && job.opts_in() != Ok(true) {
+        return Err(Error::Invalid(format!("a Job keeps the label {QUEUE} until it has finished")));
+    }
+    let is_managed = old.is_adopted() || job.is_eligible() && old.has_mutable_template();
+    if !is_managed || !old.spec.suspend || job.spec.suspend {
+        return Ok(false);
+    }
+    let record = jobs.gang(kube, &old.id()).record().await?;
+    Ok(record.is_none_or(|record| record.open_grant().is_none()))
+}
+
+fn suspension(job: &Job) -> Vec<Value> {
+    let (mut labels, mut annotations) = (job.metadata.labels.clone(), job.metadata.annotations.clone());
+    if labels.insert(SUSPENDED.to_owned(), "true".to_owned()).is_none() {
+        annotations.insert(STATUS.to_owned(), "Submitted: the ledger has not answered yet".to_owned());
+    }
+    vec![
+        json!({ "op": "add", "path": "/spec/suspend", "value": true }),
+        json!({ "op": "add", "path": "/metadata/labels", "value": labels }),
+        json!({ "op": "add", "path": "/metadata/annotations", "value": annotations }),
+    ]
+}

@@ -1,0 +1,395 @@
+//! The next step of a Job, from fresh reads. Any replica may take it, and may die after any write.
+//!
+//! The order is: mark the template, create the record, reserve, record the grant, resume. The way back is: revoke the
+//! grant, suspend, wait for the pods to go, end the attempt, release.
+
+use quorate_client::v1;
+
+use super::Job;
+use super::draw::NO_BUDGET;
+use super::record::{Grant, Record};
+use super::resize::Fit;
+use crate::common::error::Error;
+use crate::ledger::holds::{self, is_waiting};
+use crate::model::marks;
+use crate::model::node_filter::Eligible;
+use crate::model::object::Object;
+use crate::model::usage::{self, Amounts, growth};
+use crate::queue::blocked::BLOCKED_RESYNC;
+use crate::queue::demand::{Enqueued, PodSet};
+use crate::queue::holds::{error_text, is_preempted, restores, run_stop_ms};
+use crate::queue::objects::State;
+use crate::queue::{
+    AGAIN, Gang, NOT_READY, Next, PREEMPTED, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, until_first,
+};
+
+/// The state of a gang, read while its attempt and its grant did not change.
+pub(super) struct Snapshot {
+    record: Option<Record>,
+    pub listed: v1::ListHoldsResponse,
+    /// The hold or waiter of the current attempt, and then those of its growth.
+    pub holds: Vec<v1::Hold>,
+    job: Option<Box<Job>>,
+    pods: Vec<Object>,
+    scope: Option<String>,
+}
+
+impl Snapshot {
+    fn active_job(&self) -> Option<&Job> {
+        self.job.as_deref().filter(|job| job.wants_room())
+    }
+
+    /// Until the Job is suspended, a deleted pod counts against `backoffLimit`. But its owner can obstruct that patch.
+    fn must_delete_pods(&self) -> bool {
+        let reason = self.record.as_ref().and_then(|record| record.grant.as_ref()?.revoked.as_deref());
+        (self.listed.holds.iter().any(|hold| hold.overdue)
+            || reason == Some(RUN_OVER) && self.holds.is_empty())
+            && (self.active_job().is_none_or(|job| job.has_condition("Suspended"))
+                || self.record.as_ref().is_some_and(|record| record.has_been_revoked_for(SUSPENSION_MS)))
+    }
+
+    /// A hold follows the moves of its scope, and the record does not.
+    fn granted_scope(&self, grant: &Grant) -> Option<String> {
+        let line = self.holds.first().and_then(|hold| hold.lines.first());
+        line.map(|line| &line.scope).or(grant.scope.as_ref()).cloned()
+    }
+
+    /// When to stop for each hold: at once for a claimant, and as late as possible at the end of a run time.
+    fn stops(&self, job: &Job) -> impl Iterator<Item = (u64, &'static str)> {
+        let grace_ms = job.spec.template.grace_period_ms();
+        self.holds.iter().filter_map(move |hold| {
+            if is_preempted(hold) {
+                Some((0, PREEMPTED))
+            } else {
+                Some((run_stop_ms(hold, grace_ms)?, RUN_OVER))
+            }
+        })
+    }
+
+    fn lacks_hold(&self, grant: &Grant) -> bool {
+        let is_missing = |id| self.holds.iter().all(|hold| hold.hold_id != id || is_waiting(hold));
+        grant.slots > 0 && grant.hold_id.is_some_and(is_missing)
+    }
+
+    fn reason_to_revoke(&self, grant: &Grant) -> Option<&'static str> {
+        let Some(job) = self.active_job() else { return Some("its owner suspended it") };
+        if let Some((_, reason)) = self.stops(job).find(|(at, _)| is_past(*at)) {
+            Some(reason)
+        } else if self.lacks_hold(grant) {
+            Some("its hold was released")
+        } else if grant.slots == 0 && job.slots() > 0 {
+            Some("it wants more pods than it was granted")
+        } else if self.scope.is_some() && self.scope != self.granted_scope(grant) {
+            Some("its namespace has another scope")
+        } else {
+            grant.ready_by_ms.is_some_and(is_past).then_some(NOT_READY)
+        }
+    }
+}
+
+impl Gang<'_> {
+    pub(in crate::queue) async fn step_job(&self) -> Result<Next, Error> {
+        let Some(now) = Box::pin(self.snapshot()).await? else { return Ok(AGAIN) };
+        // No failure may hold up the rest: a tenant's Job can refuse patches, and a locked quota refuses force.
+        let mut outcome = Box::pin(self.bill(&now)).await;
+        let is_open = now.record.as_ref().and_then(Record::open_grant).is_some();
+        if !is_open {
+            outcome = outcome.and(Box::pin(self.cover_pods(&now)).await);
+        }
+        let next = Box::pin(self.advance(&now)).await;
+        // An open grant first gets the chance to grow without force.
+        if is_open && !matches!(next, Ok(delay) if delay == AGAIN) {
+            outcome = outcome.and(Box::pin(self.cover_pods(&now)).await);
+        }
+        if now.must_delete_pods() {
+            for pod in &now.pods {
+                outcome = outcome.and(Box::pin(self.delete(pod, true)).await);
+            }
+        }
+        outcome.and(next)
+    }
+
+    /// Starts the cost once a pod has had a node.
+    async fn bill(&self, now: &Snapshot) -> Result<(), Error> {
+        let has_run = |record: &Record| {
+            record.members.keys().any(|uid| self.gangs.ended.get(uid).is_some_and(|it| it.was_scheduled))
+        };
+        if now.pods.iter().any(|pod| !pod.spec.node_name.is_empty())
+            || now.record.as_ref().is_some_and(has_run)
+        {
+            for hold in &now.listed.holds {
+                self.start_cost(hold).await?;
+            }
+        }
+        Ok(())
+    }
+
+    async fn snapshot(&self) -> Result<Option<Snapshot>, Error> {
+        let record = self.record().await?;
+        let listed = self.holds().await?;
+        let (job, pods) = (self.job().await?, self.pods().await?);
+        let scope = self.scope().await?;
+        let phase = |record: &Record| (record.attempt_id(), record.grant.clone());
+        if self.record().await?.as_ref().map(phase) != record.as_ref().map(phase) {
+            return Ok(None);
+        }
+        let owned =
+            listed.holds.iter().filter(|hold| record.as_ref().is_some_and(|record| self.owns(record, hold)));
+        let mut now = Snapshot { holds: owned.cloned().collect(), record, listed, job, pods, scope };
+        now.holds.sort_by_key(|hold| hold.hold_id);
+        let granted = now.record.as_ref().and_then(Record::open_grant).map(|grant| now.granted_scope(grant));
+        // A mistyped or outdated mapping must not stop a Job, which could not queue there.
+        if let (Some(mapped), Some(granted)) = (&now.scope, granted)
+            && granted != now.scope
+            && !self.has_scope(mapped).await?
+        {
+            now.scope = granted;
+        }
+        Ok(Some(now))
+    }
+
+    fn owns(&self, record: &Record, hold: &v1::Hold) -> bool {
+        match &record.grant {
+            None => hold.key == self.attempt_key(&record.attempt_id()),
+            Some(grant) if is_waiting(hold) => {
+                grant.revoked.is_none() && hold.key == self.growth_key(record, grant.growths)
+            }
+            Some(grant) => {
+                grant.hold_id == Some(hold.hold_id)
+                    || restores(hold) == Some(&self.attempt_key(&record.attempt_id()))
+                    || hold.key.starts_with(&self.growth_key(record, ""))
+            }
+        }
+    }
+
+    async fn cover_pods(&self, now: &Snapshot) -> Result<(), Error> {
+        let mut used = Amounts::new();
+        for pod in &now.pods {
+            usage::add(&mut used, marks::share(self.kube, &self.kube.stored_size(pod).await?.0, 1)?);
+        }
+        let uncovered = growth(&holds::total(&now.holds)?, &used);
+        self.settle_other_holds(&now.listed, |hold| now.holds.contains(hold), uncovered, now.scope.as_deref())
+            .await
+    }
+
+    async fn advance(&self, now: &Snapshot) -> Result<Next, Error> {
+        if let Some(record) = &now.record
+            && let Some(grant) = &record.grant
+        {
+            return Box::pin(self.follow_grant(now, record.clone(), grant)).await;
+        }
+        match (now.active_job(), &now.record) {
+            (Some(job), _) if !job.is_adopted() => self.adopt(job).await?,
+            (Some(_), None) => self.store(&mut Record::default()).await?,
+            (Some(job), Some(record)) => return Box::pin(self.wait_in_queue(now, job, record)).await,
+            (None, Some(record)) => self.delete_record(record).await?,
+            (None, None) => {
+                if let Some(job) = now.job.as_ref().filter(|job| !job.has_ended()) {
+                    self.clear_state(job).await?;
+                }
+                return Ok(now.pods.first().map(|_| RESYNC));
+            }
+        };
+        Ok(AGAIN)
+    }
+
+    async fn wait_in_queue(&self, now: &Snapshot, job: &Job, record: &Record) -> Result<Next, Error> {
+        let (error, delay) = match self.pod_set(now, job, record).await {
+            Ok(pod_set) => match Box::pin(self.seek_grant(now, job, record, &pod_set)).await {
+                Err(error) if !error.is_transient() => {
+                    self.note_blocked(&pod_set, &error);
+                    (error, BLOCKED_RESYNC)
+                }
+                next => return next,
+            },
+            Err(error) if error.is_transient() => return Err(error),
+            // No watch reports a new claim template.
+            Err(error) => (error, RESYNC / 4),
+        };
+        self.set_state(job, State::Blocked, &error_text(&error)).await?;
+        if now.holds.is_empty() { Ok(Some(delay)) } else { self.next_attempt(record).await.map(|_| AGAIN) }
+    }
+
+    async fn pod_set(&self, now: &Snapshot, job: &Job, record: &Record) -> Result<PodSet, Error> {
+        let terms = job.terms(self.kube).map_err(Error::Invalid)?;
+        let size = match record.real_size.is_empty() {
+            true => self.kube.planned_size(&self.id.namespace, &job.spec.template).await?,
+            false => record.real_size.clone(),
+        };
+        let size = if terms.gpu_types.is_empty() { size } else { self.kube.gpu_types.deselect(size) };
+        let (sizes, nodes) =
+            ([(size, job.slots())].into(), [Eligible::of(self.kube, &job.spec.template)].into());
+        Ok(PodSet { scope: now.scope.clone(), sizes, nodes, service: None, terms })
+    }
+
+    async fn seek_grant(
+        &self,
+        now: &Snapshot,
+        job: &Job,
+        record: &Record,
+        pod_set: &PodSet,
+    ) -> Result<Next, Error> {
+        let demand = Box::pin(pod_set.demand(self.kube)).await?;
+        match now.holds.first() {
+            Some(hold) if hold.notice_ends_at_ms != 0 || !demand.matches(hold)? => {
+                self.next_attempt(record).await?;
+            }
+            Some(hold) if is_waiting(hold) => {
+                let Some(explanation) = self.explain(hold.hold_id).await? else { return Ok(AGAIN) };
+                self.set_state(job, State::Queued, &explanation.text()).await?;
+                return Ok(Some(explanation.refresh_delay()));
+            }
+            None if !demand.is_empty() => {
+                if !now.pods.is_empty() {
+                    self.set_state(job, State::Stopping, "it has pods but no grant").await?;
+                    return Ok(Some(RESYNC));
+                }
+                if let Enqueued::KeySpent(rejection) =
+                    Box::pin(self.enqueue(self.attempt_key(&record.attempt_id()), &demand)).await?
+                {
+                    self.next_attempt(record).await?;
+                    return rejection.map_or(Ok(AGAIN), Err);
+                }
+            }
+            hold => {
+                let (gpu_type, mut record) = (demand.gpu_type(hold), record.clone());
+                let size = self
+                    .kube
+                    .gpu_types
+                    .select(pod_set.sizes.keys().next().cloned().unwrap_or_default(), gpu_type.as_ref());
+                if !record.real_size.is_empty() {
+                    record.real_size = size.clone();
+                }
+                record.grant = Some(Grant {
+                    hold_id: hold.map(|hold| hold.hold_id),
+                    epoch: now.listed.epoch_id,
+                    scope: now.scope.clone(),
+                    size,
+                    slots: job.slots(),
+                    revoked: None,
+                    gpu_type,
+                    ready_by_ms: hold.and(self.ready_by_ms(record.timeouts)),
+                    succeeded_before: job.succeeded(),
+                    growth: None,
+                    growths: 0,
+                });
+                record.refresh_members(&now.pods, &self.gangs.ended);
+                self.store(&mut record).await?;
+            }
+        }
+        Ok(AGAIN)
+    }
+
+    async fn follow_grant(&self, now: &Snapshot, mut record: Record, grant: &Grant) -> Result<Next, Error> {
+        let is_overdrawn = record.is_overdrawn || now.listed.holds.iter().any(|hold| self.is_forced(hold));
+
+        let has_changed =
+            record.refresh_members(&now.pods, &self.gangs.ended) || record.is_overdrawn != is_overdrawn;
+        record.is_overdrawn = is_overdrawn;
+        if let Some(reason) = &grant.revoked {
+            if let Some(job) = now.active_job()
+                && let Err(error) = self.set_state(job, State::Stopping, reason).await
+            {
+                // The room must pass on even so.
+                self.kube.report(&format!("suspend {}", self.id.job()), &error);
+            }
+            if record.members.is_empty() {
+                return self.next_attempt(&record).await.map(|_| AGAIN);
+            }
+            if has_changed {
+                self.store(&mut record).await?;
+            }
+            return Ok(Some(RECHECK));
+        }
+        let epoch = now.listed.epoch_id;
+        if let Some(job) = now.active_job().filter(|_| grant.epoch != epoch && now.lacks_hold(grant)) {
+            let (key, terms) =
+                (self.restored_key(&record.attempt_id(), epoch), job.terms(self.kube).unwrap_or_default());
+            let amounts = marks::share(self.kube, &grant.size, grant.slots)?;
+            let hold_id = match now.holds.iter().find(|hold| hold.key == key) {
+                Some(hold) => Some(hold.hold_id),
+                None => Box::pin(self.restore(key, grant.scope.as_ref(), amounts, terms)).await?,
+            };
+            record.grant = Some(Grant { hold_id, epoch, ..grant.clone() });
+            return self.store(&mut record).await.map(|_| AGAIN);
+        }
+        let wanted = now.active_job().map_or(grant.slots, Job::slots);
+        let is_ready = now.active_job().is_some_and(|job| job.succeeded() > grant.succeeded_before)
+            || now.pods.iter().filter(|pod| pod.is_ready()).count() >= wanted.min(grant.slots);
+        let mut current =
+            Grant { ready_by_ms: grant.ready_by_ms.filter(|_| !is_ready), epoch, ..grant.clone() };
+        if let Some(reason) = now.reason_to_revoke(&current) {
+            return self.revoke(&record, reason).await.map(|()| AGAIN);
+        }
+        let job = now.active_job().expect("the grant of any other Job is revoked");
+        if !job.is_adopted() {
+            return self.adopt(job).await.map(|_| AGAIN);
+        }
+        (current.slots, current.scope) =
+            (wanted.max(record.members.len()).min(grant.slots), now.granted_scope(grant));
+        record.grant = Some(current.clone());
+        if (has_changed || current != *grant) && !self.store(&mut record).await? {
+            return Ok(AGAIN);
+        }
+        Box::pin(self.run_job(now, job, record, &current)).await
+    }
+
+    async fn run_job(
+        &self,
+        now: &Snapshot,
+        job: &Job,
+        mut record: Record,
+        grant: &Grant,
+    ) -> Result<Next, Error> {
+        let is_idle = record.members.is_empty() && grant.slots > 0;
+        if is_idle && self.slot_lacks_budget(grant).await? {
+            return self.revoke(&record, NO_BUDGET).await.map(|()| AGAIN);
+        }
+        let growth = match Box::pin(self.fit(now, job, &record, grant)).await? {
+            Fit::Changed => return Ok(AGAIN),
+            Fit::Exact
+                if record.is_overdrawn && !now.listed.holds.iter().any(|hold| self.is_forced(hold)) =>
+            {
+                record.is_overdrawn = false;
+                return self.store(&mut record).await.map(|_| AGAIN);
+            }
+            Fit::Exact => String::new(),
+            Fit::Waiting(reasons) => format!("; it waits to grow {reasons}"),
+            Fit::Blocked(_) if is_idle => {
+                return self.revoke(&record, "its pods need more than it was granted").await.map(|()| AGAIN);
+            }
+            Fit::Blocked(error) => format!("; it cannot grow\n{}", error_text(&error)),
+        };
+        if job.spec.suspend && self.prepare(job, grant).await? {
+            return Ok(AGAIN);
+        }
+        let detail = now
+            .holds
+            .first()
+            .map_or("no quota applies".to_owned(), |hold| format!("its pods draw on hold {}", hold.hold_id));
+        self.set_state(job, State::Admitted, &(detail + &growth)).await?;
+        let delay = until_first(now.stops(job).map(|(at, _)| at).chain(grant.ready_by_ms));
+        Ok(Some(if growth.is_empty() { delay } else { delay.min(2 * RECHECK) }))
+    }
+
+    /// Reads the record anew, so that a stream of admissions cannot keep the grant open by conflicts.
+    async fn revoke(&self, seen: &Record, reason: &str) -> Result<(), Error> {
+        while let Some(mut record) = self.record().await?.filter(|new| new.attempt_id() == seen.attempt_id())
+        {
+            record.revoke(reason);
+            if self.store(&mut record).await? {
+                break;
+            }
+        }
+        Ok(())
+    }
+
+    /// Disowns the attempt's hold, which the next step releases.
+    async fn next_attempt(&self, record: &Record) -> Result<bool, Error> {
+        let mut record = record.clone();
+        record.attempt += 1;
+        record.grant = None;
+        record.is_overdrawn = false;
+        self.store(&mut record).await
+    }
+}

@@ -1,0 +1,164 @@
+//! Fresh reads of a gang's pods and holds, and their sizes by batch.
+
+use std::collections::{BTreeMap, BTreeSet};
+
+use quorate_client::v1;
+
+use super::record::{Batch, Record};
+use crate::common::error::Error;
+use crate::ledger::holds::{self, is_waiting};
+use crate::model::marks;
+use crate::model::node_filter::Eligible;
+use crate::model::object::Object;
+use crate::model::usage::{self, Amounts};
+use crate::model::workload::Workload;
+use crate::queue::demand::PodSet;
+use crate::queue::holds::{is_preempted, restores, run_stop_ms};
+use crate::queue::terms::{Terms, has_open_type};
+use crate::queue::{Gang, PREEMPTED, RUN_OVER};
+
+/// A pod's own deadline starts only on its node.
+const SCHEDULING_MS: u64 = 600_000;
+
+pub(super) struct Pod {
+    pub object: Object,
+    /// With its device claims.
+    pub size: Amounts,
+    pub has_claims: bool,
+}
+
+/// The state of a gang, read while its record did not change.
+pub(super) struct Snapshot<'a> {
+    pub gang: &'a Gang<'a>,
+    pub listed: v1::ListHoldsResponse,
+    /// By the number of their batch.
+    pub holds: BTreeMap<u64, v1::Hold>,
+    /// By uid.
+    pub pods: BTreeMap<String, Pod>,
+    pub scope: Option<String>,
+}
+
+impl Gang<'_> {
+    /// The watch may lag behind a list that lacks a pod of the record.
+    pub(super) async fn learn_successes(
+        &self,
+        record: &Record,
+        is_listed: impl Fn(&String) -> bool,
+    ) -> Result<(), Error> {
+        let mut granted =
+            record.batches.iter().filter(|batch| !batch.is_waiting()).flat_map(|batch| &batch.pods);
+        if granted.any(|uid| !is_listed(uid) && self.gangs.ended.get(uid).is_none()) {
+            self.pods_with("status.phase=Succeeded")
+                .await?
+                .iter()
+                .for_each(|pod| self.gangs.ended.insert(pod));
+        }
+        Ok(())
+    }
+}
+
+impl<'a> Snapshot<'a> {
+    pub(super) async fn read(gang: &'a Gang<'a>) -> Result<Option<(Self, Record)>, Error> {
+        let record: Record = gang.load().await?.unwrap_or_default();
+        let (listed, scope, mut pods) = (gang.holds().await?, gang.scope().await?, BTreeMap::new());
+        for object in gang.pods().await? {
+            let (size, has_claims) = gang.kube.stored_size(&object).await?;
+            pods.insert(object.metadata.uid.clone(), Pod { object, size, has_claims });
+        }
+        let numbers: BTreeMap<_, _> = record
+            .batches
+            .iter()
+            .map(|it| (gang.attempt_key(&record.unique(it.number)), it.number))
+            .collect();
+        let holds = listed
+            .holds
+            .iter()
+            .filter_map(|hold| Some((*numbers.get(restores(hold).unwrap_or(&hold.key))?, hold.clone())))
+            .collect();
+        let again: Record = gang.load().await?.unwrap_or_default();
+        Ok((again.version() == record.version())
+            .then_some((Self { gang, listed, holds, pods, scope }, record)))
+    }
+
+    pub(super) fn members(&self, batch: &Batch) -> Vec<&Object> {
+        batch.pods.iter().filter_map(|uid| Some(&self.pods.get(uid)?.object)).collect()
+    }
+
+    /// Whether a restore of the ledger has taken the hold of an open batch.
+    pub(super) fn has_lost(&self, batch: &Batch) -> bool {
+        batch.is_open()
+            && batch.has_hold
+            && batch.epoch != self.listed.epoch_id
+            && self.holds.get(&batch.number).is_none_or(is_waiting)
+    }
+
+    /// Oldest first.
+    pub(super) fn unbatched(&self, record: &Record) -> Vec<&Pod> {
+        let batched: BTreeSet<_> = record.batches.iter().flat_map(|batch| &batch.pods).collect();
+        let mut rest: Vec<_> =
+            self.pods.values().filter(|pod| !batched.contains(&pod.object.metadata.uid)).collect();
+        rest.sort_by_key(|Pod { object, .. }| (&object.metadata.creation_timestamp, &object.metadata.name));
+        rest
+    }
+
+    pub(super) fn usage(&self, batch: &Batch) -> Result<Amounts, Error> {
+        let (kube, mut total) = (self.gang.kube, Amounts::new());
+        for pod in batch.pods.iter().filter_map(|uid| self.pods.get(uid)) {
+            usage::add(
+                &mut total,
+                marks::share(kube, &kube.gpu_types.select(pod.size.clone(), batch.gpu_type.as_ref()), 1)?,
+            );
+        }
+        Ok(total)
+    }
+
+    /// The amounts that a batch's hold keeps. Those that this replica cannot size so far stay.
+    pub(super) fn needed(&self, batch: &Batch, hold: &v1::Hold) -> Result<Amounts, Error> {
+        let (mut needed, mut unknown) = (self.usage(batch)?, holds::amounts(hold)?);
+        let is_sized = batch.pods.iter().all(|uid| self.pods[uid].has_claims);
+        unknown.retain(|name, _| !is_sized || !self.gang.kube.catalog.is_capacity(name));
+        needed.append(&mut unknown);
+        Ok(needed)
+    }
+
+    pub(super) fn pod_set(&self, batch: &Batch) -> Result<PodSet, String> {
+        let (kube, members, mut sizes) = (self.gang.kube, self.members(batch), BTreeMap::new());
+        let stated = members.iter().map(|pod| Terms::read(kube, &pod.metadata.annotations, pod));
+        let mut stated = stated.collect::<Result<BTreeSet<_>, _>>()?;
+        // A launcher need not name GPU types.
+        let terms = stated.pop_last().unwrap_or_default();
+        if stated.iter().any(|other| other.label() != terms.label() || !other.gpu_types.is_empty()) {
+            return Err("the pods of its group differ in their quorate.io annotations".to_owned());
+        }
+        batch.pods.iter().for_each(|uid| *sizes.entry(self.pods[uid].size.clone()).or_default() += 1);
+        let run_ms = members.iter().try_fold(0, |longest: u64, pod| {
+            let deadline_ms = u64::from(u32::try_from(pod.spec.active_deadline_seconds?).ok()?) * 1_000;
+            Some(longest.max((deadline_ms + SCHEDULING_MS).saturating_add(pod.grace_period_ms())))
+        });
+        let run_ms = run_ms.filter(|_| terms.booking_id != 0);
+        let is_lasting = members.iter().all(|pod| pod.spec.restart_policy == "Always");
+        let may_leave = terms.booking_id != 0 && members.iter().all(|pod| pod.is_replica());
+        Ok(PodSet {
+            scope: self.scope.clone(),
+            sizes,
+            nodes: members
+                .iter()
+                .filter(|pod| has_open_type(kube, pod))
+                .map(|pod| Eligible::of(kube, pod))
+                .collect(),
+            service: members.first().filter(|_| may_leave).map(|pod| Workload::of_plain(kube, pod)),
+            terms: Terms { run_ms, is_lasting, ..terms },
+        })
+    }
+
+    /// The last moment at which pods still get their grace period before their hold ends, and why it does.
+    pub(super) fn stop(&self, batch: &Batch) -> Option<(u64, &'static str)> {
+        let (hold, members) = (self.holds.get(&batch.number)?, self.members(batch));
+        let grace_ms = members.iter().map(|pod| pod.grace_period_ms()).max().unwrap_or(0);
+        if !is_preempted(hold) {
+            return Some((run_stop_ms(hold, grace_ms)?, RUN_OVER));
+        }
+        let runs_on = !hold.overdue && members.iter().any(|pod| !pod.spec.node_name.is_empty());
+        Some((if runs_on { hold.notice_ends_at_ms.saturating_sub(grace_ms) } else { 0 }, PREEMPTED))
+    }
+}
