@@ -212,7 +212,7 @@ step_dashboard() { scripts/web.sh test --full "$PROGRAM"; }
 
 step_install_build() { build_release; }
 
-step_install_packages() { scripts/test-install.sh tar deb wheel npm chart examples; }
+step_install_packages() { scripts/test-install.sh tar deb wheel npm sources chart examples; }
 
 step_install_path() { scripts/test-install.sh path; }
 
