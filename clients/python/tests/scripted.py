@@ -26,6 +26,7 @@ BROKEN = failure("UNAVAILABLE")
 PROXY = failure("NOT_FOUND")
 DENIED = failure("RESOURCE_EXHAUSTED", "DENIED", denied={})
 GRANTED = v1.ReserveResponse(hold_id=7)
+TIME = v1.GetTimeResponse(cluster_version=16)
 
 
 class ScriptedNode(grpc.GenericRpcHandler):
@@ -41,6 +42,8 @@ class ScriptedNode(grpc.GenericRpcHandler):
 
     def service(self, details):
         name = details.method.rpartition("/")[2]
+        if name == "GetTime":
+            self.answers.setdefault(name, [TIME])
         if name not in self.answers:
             return None
 

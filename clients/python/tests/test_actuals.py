@@ -3,7 +3,7 @@ from decimal import Decimal
 
 import pytest
 from conftest import Cluster
-from scripted import GRANTED, ScriptedNode
+from scripted import DENIED, GRANTED, ScriptedNode
 
 from quorate import Client, Line, Rejected, Usage, rpc, v1
 
@@ -42,19 +42,9 @@ def test_reported_cost_is_held_and_charged_with_its_markup(cluster: Cluster, cli
         client.consume(line, cost=0.1)
 
 
-def test_actual_use_is_sent_only_at_version_14_and_its_hold_is_not_released_meanwhile(node: ScriptedNode) -> None:
-    times = [v1.GetTimeResponse(cluster_version=version) for version in (0, 13, 14)]
-    node.answers = {
-        "GetTime": times,
-        "Reserve": [GRANTED],
-        "Commit": [v1.CommitResponse()],
-        "Release": [v1.ReleaseResponse()],
-    }
+def test_a_hold_is_not_released_after_its_actual_use_was_refused(node: ScriptedNode) -> None:
+    node.answers = {"Reserve": [GRANTED], "Commit": [DENIED], "Release": [v1.ReleaseResponse()]}
     line = Line("acme", "cost_usd", 1)
-    with pytest.raises(Rejected, match="version 14"), node.client.hold(line) as hold:
+    with pytest.raises(Rejected), node.client.hold(line) as hold:
         hold.commit(line, actual=True)
-    with pytest.raises(Rejected, match="version 14"):
-        node.client.call(rpc.Ledger.Batch, v1.BatchRequest(commands=[{"commit": {"actual": True}}]))
-    hold.commit(line, actual=True)
-    node.client.commit(8, line, actual=True)
-    assert {name: len(sent) for name, sent in node.requests.items()} == {"Reserve": 1, "GetTime": 3, "Commit": 2}
+    assert node.requests["Release"] == []

@@ -73,7 +73,7 @@ def test_closing_fails_the_gathered_calls(burst):
     assert all(issubclass(it, QuorateError) for it in burst(lambda client, _: client.close())[4:])
 
 
-def test_an_older_node_is_asked_once(node, burst):
+def test_a_proxy_that_refuses_multiplex_is_asked_once(node, burst):
     async def again(client, tasks):
         await asyncio.gather(*tasks)
         await asyncio.gather(*(client.reserve(LINE) for _ in tasks))

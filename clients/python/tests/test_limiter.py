@@ -14,7 +14,6 @@ BUDGET = 50_000
 # No lease may expire, however slow the machine is.
 TTL = 600
 ANSWERS = {
-    "GetTime": [v1.GetTimeResponse(cluster_version=14)],
     "Consume": [v1.ConsumeResponse()],
     "Reserve": [v1.ReserveResponse(hold_id=7, granted=["1000.5"], ttl_ms=TTL * 1000)],
     "ReportLease": [v1.ReportLeaseResponse(closed=True)],
@@ -292,16 +291,6 @@ def test_an_async_client_closes_its_limiter(node, run_async):
 
     node.answers = ANSWERS
     run_async(main())
-
-
-def test_below_version_14_spends_go_singly(node):
-    node.answers = ANSWERS | {"GetTime": [v1.GetTimeResponse(cluster_version=13)]}
-    with node.client.limiter("acme", "api_calls") as limiter:
-        while not (limiter.last_error or node.requests["Reserve"]):
-            limiter.spend()
-    assert "lease needs cluster version 14" in str(limiter.last_error)
-    with pytest.raises(Rejected, match="version 14"):
-        node.client.call(rpc.Ledger.ReportLease, v1.ReportLeaseRequest(hold_id=7))
 
 
 def test_bad_arguments_are_refused(node):

@@ -2,10 +2,8 @@
 
 import json
 import os
-import runpy
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
-from contextlib import ExitStack
 from dataclasses import replace
 from functools import partial
 from itertools import product
@@ -17,7 +15,7 @@ from conftest import Cluster
 from litellm_proxy import ENVIRONMENT, START_PATIENCE, VENV, eventually, start_proxy
 from litellm_user import CHAT, ESTIMATED_INPUT, User, full, read
 
-from quorate import Client, Line, rpc, v1
+from quorate import Line, rpc, v1
 
 
 def test_calls_streams_and_fallbacks_are_charged_and_failures_are_not(user: User) -> None:
@@ -277,32 +275,6 @@ def test_a_charge_outlasts_an_outage_and_a_killed_proxy(user: User, tmp_path: Pa
     with start_proxy(tmp_path, user.models.url, user.cluster.environment):
         user.assert_charged()
     assert (status, len(user.charges())) == (200, 1)
-
-
-@full
-def test_cluster_version_14_charges_its_prices(user: User, tmp_path: Path) -> None:
-    class Old(runpy.run_path(str(Path(__file__).parents[2] / "conformance/cluster.py"))["Cluster"]):
-        def run(self, *arguments: str, **options: bool) -> str:
-            version = ["--cluster-version", "14"] if arguments == ("cluster", "init") else []
-            return super().run(*arguments, *version, **options)
-
-    with ExitStack() as stack:
-        user.cluster = Old(os.environ["QUORATE_BIN"], stack)
-        details = user.cluster.form()
-        user.admin = stack.enter_context(Client(details["grpc"], token=details["token"], ca=details["ca"]))
-        user.cluster.execute("quota llm cost_usd 10")
-        environment = {"QUORATE_ENDPOINTS": ",".join(details["grpc"]), "QUORATE_CA_CERT": details["ca"]}
-        environment["QUORATE_TOKEN"] = user.cluster.execute("gateway llm")["token"]
-        environment["QUORATE_LITELLM_OUTPUT_TOKENS"] = "50"
-        user.create()
-        user.port = stack.enter_context(start_proxy(tmp_path, user.models.url, environment))
-        user.ask(stream=True)
-        user.ask("silent", max_tokens=None)
-        user.ask("plain", "images/generations", status=403)
-        user.limit("cost_usd", "1", caps=["0.0001/month"])
-        # Nothing falls back unless the operator asks for it.
-        user.ask(model="large-or-small", status=400)
-        user.assert_charged({("large", "input_tokens"): 9 + ESTIMATED_INPUT, ("large", "output_tokens"): 6})
 
 
 @full

@@ -26,25 +26,11 @@ LINE = Line("acme", "vcpus", 1)
 WAITING = v1.ReserveResponse(hold_id=7, revision=7, outcome=v1.OUTCOME_WAITING)
 PREEMPTED = v1.GetHoldResponse(hold={"state": v1.HOLD_STATE_HELD, "notice_ends_at_ms": 1100}, revision=9)
 ANSWERS = {
-    "GetTime": [v1.GetTimeResponse(cluster_version=14, log_time_ms=1000)],
+    "GetTime": [v1.GetTimeResponse(cluster_version=16, log_time_ms=1000)],
     "Reserve": [WAITING],
     "Renew": [v1.RenewResponse()],
     "Release": [v1.ReleaseResponse()],
 }
-
-
-def test_the_fields_of_sharing_are_not_sent_below_version_14(node: ScriptedNode) -> None:
-    node.answers = ANSWERS | {"GetTime": [v1.GetTimeResponse(cluster_version=13)]}
-    for terms in ({"wait": 1}, {"priority": -1}, {"preemptible": True}, {"confirm_release": True}):
-        with pytest.raises(Rejected, match="version 14"), node.client.hold(LINE, **terms):
-            pass
-    with pytest.raises(Rejected, match="version 14"):
-        node.client.check(LINE, preemptible=True)
-    plan = {"scopes": [{"quotas": [{"policy": {"notice_ms": 0}}]}]}
-    with pytest.raises(Rejected, match="notice_ms needs cluster version 14"):
-        node.client.call(rpc.Quotas.ApplyPlan, v1.ApplyPlanRequest(plan=plan))
-    node.client.reserve(LINE, priority=0, preemptible=False, labels={"a": "b"})
-    assert len(node.requests["Reserve"]) == 1
 
 
 def test_bad_arguments_are_refused(node: ScriptedNode) -> None:
@@ -75,11 +61,6 @@ def test_polling_finds_an_alternative_and_a_withdrawal(node: ScriptedNode) -> No
     with pytest.raises(HoldLost), node.client.hold(LINE, ttl=3600, wait=60, preemptible=True) as hold:
         assert hold.wait_lost(30)
     assert (hold.alternative, hold.notice.ends_at_ms, len(node.requests["Renew"])) == (1, 1001, 2)
-    # A node of version 14 would refuse it.
-    assert not any("notice_withdrawn" in watch.filter.kinds for watch in node.requests["Watch"])
-    for terms in ({"run_time": 1}, {"alternatives": [[LINE]]}):
-        with pytest.raises(Rejected, match="version 15"):
-            node.client.reserve(LINE, **terms)
 
 
 def test_a_failed_coroutine_callback_is_logged(

@@ -74,10 +74,10 @@ def test_tasks_that_are_cancelled_at_any_point_leave_only_the_holds_of_the_other
 def test_reservations_that_met_a_stalled_cluster_are_released_when_it_resumes(cluster: Cluster, client: Client) -> None:
     scope = cluster.scope(vcpus=5)
     with Client(cluster.urls, timeout=1, **cluster.options) as hasty:
-        # It must be connected, or nothing would be sent.
-        for _ in range(30):
+        # It must be connected and know the cluster's version, or nothing would be sent.
+        for attempt in range(30):
             with suppress(QuorateError):
-                hasty.usage(scope, "vcpus")
+                hasty.call(rpc.Quotas.CreateScope, v1.CreateScopeRequest(path=f"{scope}/{attempt}"))
                 break
         cluster.execute("pause")
         try:
@@ -126,7 +126,6 @@ def test_a_key_or_request_id_of_the_caller_is_left_for_its_retry(
     node: ScriptedNode, identity: dict[str, str], reserve: object
 ) -> None:
     node.answers = {"Reserve": [reserve, GRANTED], "Renew": [PROXY], "Release": [RELEASED]}
-    node.answers["GetTime"] = [v1.GetTimeResponse(cluster_version=15)]
     with node.client, pytest.raises(OutcomeUnknown), node.client.hold(LINE, **identity):
         pass
     assert (len(ids(node, "Reserve")), released(node)) == (1, [])

@@ -81,13 +81,15 @@ def test_an_id_of_the_caller_is_never_replaced(client):
 @pytest.mark.parametrize("now_ns", [10**17, 10**19])
 def test_a_wrong_clock_is_corrected(cluster, client, monkeypatch, now_ns):
     scope = cluster.scope(vcpus=8)
+    # The first command learns the cluster's time anyway.
+    client.reserve(Line(scope, "vcpus", 1))
     monkeypatch.setattr("time.time_ns", lambda: now_ns)
     client.reserve(Line(scope, "vcpus", 1))
-    assert client.usage(scope, "vcpus").held == 1
+    assert client.usage(scope, "vcpus").held == 2
 
 
 def test_each_command_of_a_batch_keeps_an_id_of_its_own(node):
-    node.answers = {"Batch": [BROKEN, v1.BatchResponse()], "GetTime": [v1.GetTimeResponse(request_time_ms=1)]}
+    node.answers = {"Batch": [BROKEN, v1.BatchResponse()]}
     node.client.call(rpc.Ledger.Batch, v1.BatchRequest(commands=[{"reserve": {}}] * 2))
     first, second = node.requests["Batch"]
     assert first == second

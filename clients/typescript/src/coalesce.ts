@@ -9,7 +9,7 @@ const METHODS = new Set<DescMethod>([reserve, commit, release, renew, resize, re
 const DIRECT_CALLS = 4;
 const MAX_CALLS = 256;
 const MAX_REQUEST_BYTES = 4 << 10;
-// From an older release, a node with a small message limit, or a proxy with a list of methods.
+// From a node with a small message limit, or a proxy with a list of methods.
 const REFUSALS = [Code.UNIMPLEMENTED, Code.INVALID_ARGUMENT, Code.PERMISSION_DENIED];
 const SUSPENSION_MS = 60_000;
 

@@ -13,14 +13,14 @@ import {
   toJson,
 } from "@bufbuild/protobuf";
 import { reflect } from "@bufbuild/protobuf/reflect";
-import { RejectionError } from "./errors.js";
+import { FaultError } from "./errors.js";
 import { Cluster, type GetTimeResponse } from "./gen/quorate/v1/cluster_pb.js";
 import { BatchRequestSchema } from "./gen/quorate/v1/command_pb.js";
 import { ReconcileRequestSchema } from "./gen/quorate/v1/reconcile_pb.js";
 import type { Nodes } from "./nodes.js";
 import { numberedId, refusesTimestamp, RequestIds } from "./request-id.js";
 import { send } from "./retry.js";
-import { newestField, OLDEST } from "./version.js";
+import { newestField, OLDEST, type Requirement, upgradeRequired } from "./version.js";
 
 /** The unary methods of a service. */
 export type Methods<Service extends DescService> = {
@@ -71,15 +71,19 @@ export function validated<Schema extends DescMessage>(schema: Schema, init: Mess
 
 export class Caller {
   readonly #ids = new RequestIds();
-  #clusterVersion = OLDEST;
+  /** The highest that a node has reported, or 0. */
+  #clusterVersion = 0;
+  #asking?: Promise<void>;
 
   constructor(private readonly nodes: Nodes) {}
 
   async call(method: DescMethod, request: Request): Promise<Message> {
-    const { version, name } = newestField(reflect(method.input, request));
-    if (version > this.#clusterVersion) await this.#requireVersion(version, name);
     const onlyLists = isMessage(request, ReconcileRequestSchema) && !request.apply;
     const read = READ.test(method.name) || onlyLists || request.validateOnly;
+    // An older cluster still answers reads, and must be reachable for its upgrade.
+    const oldest = read || method.parent === Cluster ? 0 : OLDEST;
+    const needed = newestField(reflect(method.input, request), { version: oldest, name: "this client" });
+    if (needed.version > this.#clusterVersion) await this.#requireVersion(needed);
     if (read || request.requestId === undefined) {
       return send(this.nodes, method, toBinary(method.input, request), read ? "read" : "once");
     }
@@ -109,11 +113,14 @@ export class Caller {
     return this.#ids.next();
   }
 
-  async #requireVersion(version: number, field: string): Promise<void> {
-    await this.#synchronize();
-    if (this.#clusterVersion >= version) return;
-    const message = `${field} needs cluster version ${version}`;
-    throw new RejectionError("UPGRADE_REQUIRED", message, undefined, {});
+  async #requireVersion(needed: Requirement): Promise<void> {
+    try {
+      // Concurrent calls share one question.
+      await (this.#asking ??= this.#synchronize().finally(() => (this.#asking = undefined)));
+    } catch (error) {
+      if (!(error instanceof FaultError && error.reason === "UNIMPLEMENTED")) throw error;
+    }
+    if (this.#clusterVersion < needed.version) throw upgradeRequired(needed, this.#clusterVersion);
   }
 
   async #synchronize(): Promise<void> {

@@ -14,9 +14,7 @@ import { MAX_TIMER_MS } from "./options.js";
 import { bind, type Caller, type Methods } from "./rpc.js";
 import { watch } from "./watch.js";
 
-const KINDS = ["reserved", "dequeued", "preempted", "released", "expired"];
-// An older node refuses a filter with this kind.
-const WITHDRAWAL = { kind: "notice_withdrawn", since: 15 };
+const KINDS = ["reserved", "dequeued", "preempted", "notice_withdrawn", "released", "expired"];
 // A node bounds the watches of a principal, and the streams of the connection that renewals need too.
 const MAX_WATCHES = 64;
 export const POLL_MS = 1000;
@@ -30,7 +28,6 @@ export class Tracked {
   /** Of a waiter that was rejected. */
   rejection?: Rejection;
   #revision?: bigint;
-  #kinds = KINDS;
   readonly #pollMs: number;
 
   constructor(
@@ -77,8 +74,6 @@ export class Tracked {
     return this.#read(Cluster, signal, async (cluster) => {
       const sentAt = performance.now();
       const time = await cluster.getTime({});
-      // Every notice passes here before its withdrawal is watched for.
-      if (time.clusterVersion >= WITHDRAWAL.since) this.#kinds = [...KINDS, WITHDRAWAL.kind];
       return sentAt + Number(logTimeMs - time.logTimeMs);
     });
   }
@@ -94,7 +89,7 @@ export class Tracked {
 
   async #watch(after: bigint, isDone: () => boolean, signal: AbortSignal): Promise<void> {
     const request = create(WatchRequestSchema, {
-      filter: { holdId: this.id, kinds: this.#kinds },
+      filter: { holdId: this.id, kinds: KINDS },
       start: { case: "fromRevision", value: after + 1n },
       bookmarkIntervalMs: POLL_MS,
     });

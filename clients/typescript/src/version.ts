@@ -1,10 +1,11 @@
-// The request fields that an older node would silently ignore.
+// The cluster version that a request needs. An older node would silently ignore the fields that it does not know.
 import { type DescEnumValue, type DescField, getOption } from "@bufbuild/protobuf";
 import { isReflectList, isReflectMessage, type ReflectMessage } from "@bufbuild/protobuf/reflect";
+import { RejectionError } from "./errors.js";
 import { since, value_since } from "./gen/quorate/v1/options_pb.js";
 
 /** The oldest cluster version that this client supports. */
-export const OLDEST = 13;
+export const OLDEST = 16;
 
 // getOption decodes the option at every call.
 const versions = new Map<DescField | DescEnumValue, number>();
@@ -18,13 +19,21 @@ function versionOf(desc: DescField | DescEnumValue): number {
   return version;
 }
 
-interface Requirement {
+export interface Requirement {
   version: number;
   name: string;
 }
 
-/** The newest field that is set, at any depth. */
-export function newestField(message: ReflectMessage, newest: Requirement = { version: OLDEST, name: "" }): Requirement {
+/** `actual` is 0 for a release that reports no version. */
+export function upgradeRequired({ version, name }: Requirement, actual: number): RejectionError {
+  const message =
+    `${name} needs cluster version ${version} and the cluster is at ${actual || "an older one"}; ` +
+    "when every member runs a release that supports it, run: quorate cluster upgrade";
+  return new RejectionError("UPGRADE_REQUIRED", message, undefined, {});
+}
+
+/** The newest field that is set, at any depth, unless `newest` needs as much. */
+export function newestField(message: ReflectMessage, newest: Requirement): Requirement {
   for (const field of message.fields) {
     if (!message.isSet(field)) continue;
     const version = versionOf(field);

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import { execFile } from "node:child_process";
 import { once } from "node:events";
 import { readFileSync } from "node:fs";
+import { performance } from "node:perf_hooks";
 import { execPath } from "node:process";
 import { after, before, describe, test } from "node:test";
 import { setImmediate } from "node:timers/promises";
@@ -237,9 +238,13 @@ describe("three real nodes", () => {
   for (const skewDays of [-800, 1]) {
     test(`a clock that is off by ${skewDays} days gives way to the cluster's`, async (t) => {
       const { client, usage, lines } = await budget(t, `clock${skewDays}`, "5");
+      // The first command learns the cluster's time, which the client uses for a minute.
+      await client.ledger.consume({ lines });
+      const now = performance.now.bind(performance);
+      t.mock.method(performance, "now", () => now() + 60_000);
       t.mock.method(Date, "now", () => new Date().getTime() + skewDays * 86_400_000, { times: 1 });
       await client.ledger.consume({ lines });
-      assert.equal((await usage()).used, "1");
+      assert.equal((await usage()).used, "2");
     });
   }
 

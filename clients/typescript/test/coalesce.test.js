@@ -34,7 +34,7 @@ for (const [name, end] of Object.entries(ENDS)) {
   });
 }
 
-test("an older node is asked to multiplex once", async (t) => {
+test("a proxy that refuses to multiplex is asked once", async (t) => {
   const { burst, requests } = await connected(t, failure("UNIMPLEMENTED"));
   assert.deepEqual([await burst(), await burst(), requests.multiplex.length], [ALONE, ALONE, 1]);
 });

@@ -27,6 +27,8 @@ export function failure(code, reason, { rejection = false } = {}) {
   return Object.assign(new Error(code), { code: status[code], metadata });
 }
 
+const DEFAULTS = { getTime: { clusterVersion: 16 }, multiplex: failure("UNIMPLEMENTED") };
+
 /**
  * `script` maps a method to its answers, or to functions of the call that give them. The last one repeats.
  * With `keyPair` the node serves TLS. The other options are the client's.
@@ -38,7 +40,7 @@ export async function fakeNode(t, script, { keyPair, host = "127.0.0.1", ...opti
   for (const method of services.flatMap((service) => service.methods)) {
     const received = (requests[method.localName] = []);
     const handle = async (call, reply) => {
-      const answers = script[method.localName] ?? [method === Ledger.method.multiplex ? failure("UNIMPLEMENTED") : {}];
+      const answers = script[method.localName] ?? [DEFAULTS[method.localName] ?? {}];
       const next = answers[Math.min(received.push(call.request), answers.length) - 1];
       const answer = await (typeof next === "function" ? next(call) : next);
       if (answer instanceof Error) return reply ? reply(answer) : call.emit("error", answer);

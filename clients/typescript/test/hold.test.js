@@ -54,16 +54,11 @@ test("the signal aborts when the outcome of a commit is unknown", async (t) => {
   assert.equal(hold.signal.aborted, true);
 });
 
-test("actual use is sent only at cluster version 14, and its hold is not released meanwhile", async (t) => {
-  const { client, requests } = await fakeNode(t, { getTime: [{}, { clusterVersion: 13 }, { clusterVersion: 14 }] });
-  const refusal = { name: "RejectionError", reason: "UPGRADE_REQUIRED" };
-  const value = { actual: true };
+test("a hold is not released after its actual use was refused", async (t) => {
+  const refused = failure("FAILED_PRECONDITION", "PRICE_REQUIRED", { rejection: true });
+  const { client, requests } = await fakeNode(t, { commit: [refused] });
   const hold = await client.hold({});
-  await assert.rejects(hold.commit(value), refusal);
-  await assert.rejects(client.ledger.batch({ commands: [{ command: { case: "commit", value } }] }), refusal);
+  await assert.rejects(hold.commit({ actual: true }), { name: "RejectionError" });
   await hold.close();
-  assert.deepEqual([requests.commit, requests.batch, requests.release], [[], [], []]);
-  await hold.commit(value);
-  await client.ledger.commit(value);
-  assert.deepEqual([requests.commit.length, requests.getTime.length], [2, 3]);
+  assert.deepEqual(requests.release, []);
 });

@@ -8,7 +8,7 @@ import { failure, fakeNode } from "./fake-node.js";
 
 const OPTIONS = { scope: "acme", resource: "api_calls", ttlMs: 600_000, job: "edge" };
 const LEASE = { holdId: 7n, granted: ["1000000000000000000.5"], ttlMs: 600_000n };
-const SCRIPT = { getTime: [{ clusterVersion: 14 }], reserve: [LEASE], reportLease: [{ closed: true }] };
+const SCRIPT = { reserve: [LEASE], reportLease: [{ closed: true }] };
 
 async function leased(t, script) {
   const { client, requests } = await fakeNode(t, { ...SCRIPT, ...script });
@@ -104,7 +104,7 @@ test("a limiter closes its lease at the deadline without a further spend", async
 test("a limiter that cannot close at exit warns, and lets the process end", async () => {
   const program = `
     import { fakeNode } from "./test/fake-node.js";
-    const script = { getTime: [{ clusterVersion: 14 }], reserve: [{ granted: ["1000"], ttlMs: 600000n }] };
+    const script = { reserve: [{ granted: ["1000"], ttlMs: 600000n }] };
     const { client, requests, server } = await fakeNode({ after() {} }, script);
     const limiter = client.limiter(${JSON.stringify(OPTIONS)});
     for (let spends = 0; requests.consume.length === spends; spends++) await limiter.spend();
@@ -113,15 +113,6 @@ test("a limiter that cannot close at exit warns, and lets the process end", asyn
     timeout: 60_000,
   });
   assert.match(stderr, /lease was not closed/);
-});
-
-test("a limiter spends singly below cluster version 14", async (t) => {
-  const { client, requests } = await fakeNode(t, { ...SCRIPT, getTime: [{ clusterVersion: 13 }] });
-  const limiter = client.limiter(OPTIONS);
-  while (!limiter.lastError && requests.reserve.length === 0) await limiter.spend();
-  await limiter.close();
-  assert.match(limiter.lastError.message, /lease needs cluster version 14/);
-  await assert.rejects(client.ledger.reportLease({ holdId: 7n }), { reason: "UPGRADE_REQUIRED" });
 });
 
 test("a limiter refuses bad arguments", async (t) => {

@@ -8,7 +8,7 @@ import { failure, fakeNode } from "./fake-node.js";
 
 const waiting = { holdId: 7n, revision: 7n, outcome: Outcome.WAITING };
 const script = {
-  getTime: [{ clusterVersion: 14, logTimeMs: 1000n }],
+  getTime: [{ clusterVersion: 16, logTimeMs: 1000n }],
   reserve: [waiting],
   watch: [failure("RESOURCE_EXHAUSTED", "OVERLOADED")],
 };
@@ -16,17 +16,9 @@ const stream = (body) => (call) =>
   call.write({ revision: 8n, item: { case: "events", value: { events: [{ revision: 8n, body }] } } });
 const ids = (requests) => requests.map(({ holdId }) => holdId);
 
-test("the fields of sharing are not sent below cluster version 14", async (t) => {
-  const { client, requests } = await fakeNode(t, { getTime: [{ clusterVersion: 13 }] });
-  const refusal = { name: "RejectionError", reason: "UPGRADE_REQUIRED" };
-  for (const terms of [{ waitMs: 1 }, { priority: -1 }, { preemptible: true }, { confirmRelease: true }])
-    await assert.rejects(client.hold(terms), refusal);
-  await assert.rejects(client.ledger.checkPlacement({ preemptible: true }), refusal);
-  const plan = { scopes: [{ quotas: [{ policy: { noticeMs: 0n } }] }] };
-  await assert.rejects(client.quotas.applyPlan({ plan }), { message: "Policy.notice_ms needs cluster version 14" });
+test("a wait of no time is refused", async (t) => {
+  const { client } = await fakeNode(t, {});
   await assert.rejects(client.hold({ waitMs: 0 }), RangeError);
-  await client.hold({ priority: 0, preemptible: false });
-  assert.equal(requests.reserve.length, 1);
 });
 
 test("polling finds a grant and its notice, whose end no renewal outlasts", async (t) => {
@@ -64,10 +56,6 @@ test("polling finds an alternative, and a withdrawn notice does not end the hold
   const hold = await client.hold({ ttlMs: 3_600_000, waitMs: 60_000, preemptible: true });
   await once(hold.signal, "abort");
   assert.deepEqual([hold.alternative, hold.notice.endsAtMs, requests.renew.length], [1, 1001n, 2]);
-  // A node of version 14 would refuse it.
-  assert.ok(requests.watch.every(({ filter }) => !filter.kinds.includes("notice_withdrawn")));
-  for (const terms of [{ runMs: 1 }, { alternatives: [{}] }])
-    await assert.rejects(client.hold(terms), { reason: "UPGRADE_REQUIRED" });
 });
 
 test("a waiter that is rejected says why", async (t) => {

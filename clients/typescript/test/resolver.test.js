@@ -7,7 +7,6 @@ import { Outcome } from "@quorate/client/v1/ledger";
 import { failure, fakeNode } from "./fake-node.js";
 
 const [granted, proxy, down] = [{ holdId: 7n }, failure("NOT_FOUND"), failure("UNAVAILABLE")];
-const getTime = [{ clusterVersion: 15 }];
 const unknown = { name: "UnknownOutcomeError" };
 const ids = (requests) => requests.map(({ requestId }) => requestId);
 const released = ({ release }) => release.map(({ holdId }) => holdId);
@@ -44,7 +43,7 @@ for (const identity of [{ key: "mine" }, { requestId: "mine" }]) {
   test(`the caller's ${Object.keys(identity)} is left for its retry`, async (t) => {
     const controller = new globalThis.AbortController();
     const reserve = [proxy, { ...granted, replayed: true }, () => (controller.abort(), granted)];
-    const { client, requests } = await fakeNode(t, { getTime, reserve, renew: [proxy] });
+    const { client, requests } = await fakeNode(t, { reserve, renew: [proxy] });
     for (const name of ["UnknownOutcomeError", "HoldLostError", "AbortError"])
       await assert.rejects(client.hold({ ...identity, signal: controller.signal }), { name });
     await close(client);

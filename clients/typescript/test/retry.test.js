@@ -54,7 +54,7 @@ test("a reconcile is retried as a read unless it repairs", async (t) => {
 });
 
 test("a failing token function does not hide an unknown outcome", async (t) => {
-  const tokens = ["first", ""];
+  const tokens = ["version-check", "first-attempt", ""];
   const { client } = await fakeNode(t, { reserve: [lost] }, { token: () => tokens.shift() });
   await assert.rejects(client.ledger.reserve({}), { name: "UnknownOutcomeError", reason: "TOKEN_FAILED" });
 });

@@ -21,7 +21,7 @@ DIRECT_CALLS = 4
 MAX_CALLS = 256
 MAX_REQUEST_BYTES = 4 << 10
 MAX_TIMEOUT_MS = 2**32 - 1
-# From an older release, a node with a small message limit, or a proxy with a list of methods.
+# From a node with a small message limit, or a proxy with a list of methods.
 REFUSALS = {StatusCode.UNIMPLEMENTED, StatusCode.INVALID_ARGUMENT, StatusCode.PERMISSION_DENIED}
 SUSPENSION_SECONDS = 60
 CODES = {code.value[0]: code for code in StatusCode}

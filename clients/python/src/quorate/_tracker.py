@@ -11,9 +11,7 @@ from ._method import Method, Request, Response
 from ._transport import Transport
 from ._watch import AsyncWatch
 
-KINDS = ["reserved", "dequeued", "preempted", "released", "expired"]
-# An older node refuses a filter with this kind.
-WITHDRAWAL, WITHDRAWAL_SINCE = "notice_withdrawn", 15
+KINDS = ["reserved", "dequeued", "preempted", "notice_withdrawn", "released", "expired"]
 # A node bounds the watches of a principal, and the streams of the connection that renewals need too.
 MAX_WATCHES = 64
 POLL_SECONDS = 1.0
@@ -52,7 +50,6 @@ class Tracker:
         self._transport = transport
         self._caller = caller
         self._watches = asyncio.Semaphore(MAX_WATCHES)
-        self._kinds = KINDS
 
     async def follow(self, hold: v1.Hold, until: Condition, interval: float) -> None:
         """Updates the state and notice of `hold` until it meets the condition. Without a revision it is read first."""
@@ -87,14 +84,11 @@ class Tracker:
     async def local_time(self, log_time_ms: int) -> float:
         """The time of the event loop, erring early. The local time of day may be wrong."""
         sent_at, time = await self._read(rpc.Cluster.GetTime, v1.GetTimeRequest())
-        # Every notice passes here before its withdrawal is watched for.
-        if time.cluster_version >= WITHDRAWAL_SINCE:
-            self._kinds = [*KINDS, WITHDRAWAL]
         return sent_at + (log_time_ms - time.log_time_ms) / 1000
 
     async def _watch(self, hold: v1.Hold, until: Condition, interval: float) -> v1.Event | None:
         """The event that met the condition, or None if the watch failed."""
-        wanted = v1.EventFilter(hold_id=hold.hold_id, kinds=self._kinds)
+        wanted = v1.EventFilter(hold_id=hold.hold_id, kinds=KINDS)
         watch = AsyncWatch(self._transport, v1.WatchRequest(filter=wanted, from_revision=hold.revision + 1))
         with suppress(QuorateError, TimeoutError):
             async with self._watches, AsyncExitStack() as stack:

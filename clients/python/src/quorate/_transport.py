@@ -109,6 +109,8 @@ class Transport:
         if not (self.timeout > 0 and self.attempt_timeout > 0):
             raise ValueError("timeout and attempt_timeout must be positive")
         self.coalesces = options.get("coalesce", True)
+        # The highest that a node has reported, or 0.
+        self.cluster_version = 0
         # The first is the one to ask.
         self.addresses = [address for _, address in parsed]
         self._credentials = _credentials({scheme for scheme, _ in parsed}, options)

@@ -1,4 +1,4 @@
-"""The request fields that an older node would silently ignore."""
+"""The cluster version that a request needs. An older node would silently ignore the fields that it does not know."""
 
 from collections.abc import Iterator
 from functools import cache
@@ -6,10 +6,20 @@ from typing import Any
 
 from google.protobuf.message import Message
 
+from ._errors import Rejected
 from .v1.options_pb2 import since, value_since
 
 # The oldest cluster version that this client supports.
-OLDEST = 13
+OLDEST = 16
+
+
+def upgrade_required(subject: str, needed: int, version: int) -> Rejected:
+    """`version` is 0 for a release that reports none."""
+    return Rejected(
+        f"{subject} needs cluster version {needed} and the cluster is at {version or 'an older one'}; "
+        "when every member runs a release that supports it, run: quorate cluster upgrade",
+        "UPGRADE_REQUIRED",
+    )
 
 
 @cache

@@ -12,7 +12,7 @@ from dataclasses import dataclass, replace
 from decimal import Decimal
 
 from .. import Denied, Rejected, v1
-from ._estimate import SAFE_OUTPUT, Estimate
+from ._estimate import Estimate
 from ._meter import WAIT_SECONDS, Hold, Meter, Order, Use
 from ._model import exact
 from ._settings import LABELS
@@ -88,10 +88,6 @@ class Admission:
                 raise
             denial = error
         except Rejected as error:
-            if error.reason == "UPGRADE_REQUIRED":
-                # Before cluster version 15 a hold has no name, so a call must fit whole.
-                self.limit = (self.limit or 2 * SAFE_OUTPUT) // 2 if self.estimate.can_limit else None
-                return await self._admit(self.estimate.worst(self.limit))
             if error.reason != TAKEN:
                 raise
         raise Busy(str(denial), denial.reason, denial.rejection)

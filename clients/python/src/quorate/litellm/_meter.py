@@ -104,14 +104,9 @@ class Meter:
             lines, use = [Line(scope, "cost_usd", encode_cost(use.cost))], Use(cost=None)
         request = v1.ReserveRequest(lines=encode(v1.Line, lines), labels=order.labels, name=name, report_budget=True)
         request.ttl_ms, request.cost = milliseconds(order.ttl), encode_cost(use.cost)
-        try:
-            if is_dry_run:
-                return await self._client.call(rpc.Ledger.Check, request)
-            return await self._client._reserve_or_release(request)
-        except Rejected as error:
-            if error.reason != "UPGRADE_REQUIRED" or use.cost is None:
-                raise
-            return await self.reserve(order, use._replace(cost=None), name, scope, is_dry_run)
+        if is_dry_run:
+            return await self._client.call(rpc.Ledger.Check, request)
+        return await self._client._reserve_or_release(request)
 
     async def admit(self, order: Order, estimate: Use, name: str = "", guards: Sequence[int] = ()) -> Hold:
         """Reserves, makes sure that the call can be charged, and renews the hold until it is settled."""
@@ -164,7 +159,7 @@ class Meter:
         self._spool.remove(f"{hold.id}.charge")
 
     async def _check_commit(self, hold: Hold) -> Decimal:
-        """A dry run. With a wrong role, a missing resource or an old cluster, calls would pass and cost nothing."""
+        """A dry run. With a wrong role or a missing resource, calls would pass and cost nothing."""
         lines, cost = encode(v1.HoldAmount, _lines(hold.scope, Tokens(1, 1, 1))), "0" if hold.has_cost else ""
         request = v1.CommitRequest(hold_id=hold.id, lines=lines, cost=cost, actual=True, validate_only=True)
         answer = await self._client.call(rpc.Ledger.Commit, request)
@@ -181,10 +176,6 @@ class Meter:
             except Rejected as error:
                 if use == Use() or (is_repeat and error.reason == "HOLD_CLOSED"):
                     break
-                if use.estimated and not hold.has_cost:
-                    # Before cluster version 15 an estimate is charged without its mark.
-                    use = use._replace(estimated=False)
-                    continue
                 self._can_commit = False
                 amounts = " ".join(f"{hold.scope}:{name}={count}" for name, count in use.tokens._asdict().items())
                 logger.error("hold %d may not have been charged for %s cost=%s: %r", hold.id, amounts, use.cost, error)
