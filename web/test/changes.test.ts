@@ -242,7 +242,7 @@ scenario(
   },
 );
 
-scenario("an edit of labels names only its differences, from cluster version 16", {}, async (page, node) => {
+scenario("an edit of labels names only its differences", {}, async (page, node) => {
   await node.shell("quorate scope create acme --label same=1 --label tier=free --label gone=1");
   await page.goto("/#/tree?scope=acme");
   await button(page, "Labels").click();
@@ -252,13 +252,6 @@ scenario("an edit of labels names only its differences, from cluster version 16"
   await confirm(page, "Save");
   const labels = async () => (await node.call<{ scope: Scope }>("GET", "/scopes/acme")).scope.labels;
   assert.deepEqual(await labels(), { same: "1", theirs: "1", tier: "pro" });
-
-  await page.route("**/api/v1/time", (route) => route.fulfill({ json: { cluster_version: 15 } }));
-  await button(page, "Labels").click();
-  await field(page.getByRole("dialog"), "Labels").fill("same=1");
-  await sees(card(page, "Equivalent command"), /scope update acme --label same=1/);
-  await confirm(page, "Save");
-  assert.deepEqual(await labels(), { same: "1" });
 });
 
 scenario(

@@ -42,12 +42,6 @@ export const createScope = (path: string, { kind }: Texts, labels: Labels) =>
     { verb: "scope create", args: [path], flags: { kind, label: labelPairs(labels) } },
   );
 
-export function labelScope(path: string, labels: Labels): Change {
-  const label = labelPairs(labels);
-  const flags = { label, "no-labels": label.length === 0 };
-  return patch(scopePath(path), { labels }, { verb: "scope update", args: [path], flags });
-}
-
 /** Names only the differences, so that a concurrent edit of other labels stays. Undefined without any. */
 export function patchLabels(path: string, before: Labels, after: Labels): Change | undefined {
   const labels = Object.fromEntries(Object.entries(after).filter(([key, value]) => before[key] !== value));

@@ -13,7 +13,7 @@ import { Notes } from "./Notes";
 const MAX_PRICES = 8192;
 const USE_COMMAND = "Import it with: quorate price import -f FILE";
 
-/** The bytes go as they are, since the node detects the encoding. */
+/** The bytes go as they are, so that the node reads the file as the command line would. */
 const base64Of = (file: File) =>
   new Promise<string>((resolve, reject) => {
     const reader = new FileReader();

@@ -3,7 +3,6 @@ import { quota as readQuota, standing } from "../api/reads";
 import type { Increase, IncreaseResponse, QuotaName, SuggestedIncrease } from "../api/types";
 import { may } from "../auth/rights";
 import { DialogButton } from "../components/Dialog";
-import { useClusterVersion } from "../hooks/useClusterVersion";
 import { useForm } from "../hooks/useForm";
 import { useQuery } from "../hooks/useQuery";
 import { useResources } from "../hooks/useResources";
@@ -48,7 +47,7 @@ export function AskDialog({ quota, proposed }: { quota: QuotaName; proposed?: Su
   });
   const caps = useQuery(quota, (signal) => capsOf(quota, signal), { everyMs: 60_000 }).data ?? [];
   const isCapacity = useResources().find(quota.resource)?.kind === "capacity";
-  const others = (useClusterVersion() ?? 0) >= 16 ? [...caps, ...(isCapacity ? [{ guarantee: true }] : [])] : [];
+  const others = [...caps, ...(isCapacity ? [{ guarantee: true }] : [])];
   const targets = new Map([{}, ...others, proposed ?? {}].map((one: Target) => [nameOf(one), one]));
   const target = targets.get(text("target"));
   const noun = nounOf(target ?? {});

@@ -1,9 +1,8 @@
-import { createScope, deleteScope, labelScope, moveScope, patchLabels, registerResource } from "../api/commands";
+import { createScope, deleteScope, moveScope, patchLabels, registerResource } from "../api/commands";
 import { scope as readScope } from "../api/reads";
 import type { Scope } from "../api/types";
 import { scopeHref } from "../app/router";
 import { Notice } from "../components/States";
-import { useClusterVersion } from "../hooks/useClusterVersion";
 import { useForm } from "../hooks/useForm";
 import { useQuery } from "../hooks/useQuery";
 import { labelPairs, labelText, parseLabels } from "../lib/labels";
@@ -39,21 +38,17 @@ export function LabelsDialog({ scope }: { scope: Scope }) {
   const { text, lines } = useForm({ labels: labelPairs(scope.labels).join("\n") });
   const labels = parseLabels(text("labels"));
   const present = useQuery(scope.path, (signal) => readScope(scope.path, signal), { everyMs: 2000 }).data ?? scope;
-  const version = useClusterVersion();
-  const merges = version !== undefined && version >= 16;
-  const change = labels && (merges ? patchLabels(scope.path, scope.labels, labels) : labelScope(scope.path, labels));
   return (
     <ChangeDialog
       title={`Labels of ${scope.path}`}
       confirm="Save"
       done="The labels were saved."
-      change={version === undefined ? undefined : change}
+      change={labels && patchLabels(scope.path, scope.labels, labels)}
       hint="Add, change or remove a label. Give each once, as KEY=VALUE on a line of its own."
     >
       {labelText(present.labels) !== labelText(scope.labels) && (
         <Notice tone="warning">
-          They were changed meanwhile, to {labelText(present.labels) || "none"}.{" "}
-          {merges ? "Only your edits are saved." : "Saving replaces these."}
+          They were changed meanwhile, to {labelText(present.labels) || "none"}. Only your edits are saved.
         </Notice>
       )}
       {lines("labels", "Labels", LABELS)}

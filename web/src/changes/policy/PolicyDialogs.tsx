@@ -4,7 +4,6 @@ import { assignment } from "../../api/reads";
 import type { Quota } from "../../api/types";
 import { scopeHref } from "../../app/router";
 import { Notice } from "../../components/States";
-import { useClusterVersion } from "../../hooks/useClusterVersion";
 import { choices, formOf, useForm } from "../../hooks/useForm";
 import { useQuery } from "../../hooks/useQuery";
 import { useResources } from "../../hooks/useResources";
@@ -53,7 +52,6 @@ export function PolicyDialog({ quota }: { quota: Quota }) {
   const kind = useResources().find(quota.resource)?.kind;
   const rules = useQuery(quota.scope, (signal) => assignment(quota.scope, signal), { everyMs: 60_000 }).data;
   const source = rules?.quotas.find(({ resource }) => resource === quota.resource)?.source;
-  const hasExceptions = (useClusterVersion() ?? 16) >= 16;
   return (
     <ChangeDialog<Quota>
       title="Edit policy"
@@ -72,7 +70,7 @@ export function PolicyDialog({ quota }: { quota: Quota }) {
       {rules?.template && source && source !== "manual" && (
         <Notice tone="warning">
           A rule gives this quota the template {rules.template}.{" "}
-          {hasExceptions && !("limit" in patch || "autoscale" in patch)
+          {!("limit" in patch || "autoscale" in patch)
             ? "A field that you change becomes an exception, which lies over the template. A new limit or autoscaling takes the quota off it."
             : "After this change it follows neither rules nor that template, until you apply the template again."}
         </Notice>

@@ -4,7 +4,6 @@ import { AddDiscountDialog, VoidDiscountDialog } from "../../changes/MoneyDialog
 import { DialogButton } from "../../components/Dialog";
 import { Card, Table } from "../../components/Layout";
 import { List } from "../../components/States";
-import { useClusterVersion } from "../../hooks/useClusterVersion";
 import { useList } from "../../hooks/useList";
 import { dateTime } from "../../lib/format";
 import { exactMoney } from "../../lib/money";
@@ -14,9 +13,8 @@ import { parentOf } from "../../lib/paths";
 export function Discounts({ scope }: { scope: string }) {
   const budget = { scope, resource: "cost_usd" };
   const list = useList(scope, credits(budget), 10, { keep: ({ kind }) => kind === "discount", sparse: true });
-  const version = useClusterVersion() ?? 0;
   const isDeleted = list.error?.problem?.status === 404;
-  if (version < 16 || isDeleted) return null;
+  if (isDeleted) return null;
   const mayChange = may("credits", parentOf(scope));
   const give = mayChange && <DialogButton dialog={<AddDiscountDialog budget={budget} />}>Give a discount</DialogButton>;
   return (
