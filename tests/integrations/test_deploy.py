@@ -336,11 +336,11 @@ def test_the_secrets_of_cert_manager_form_renew_and_grow_a_cluster_without_resta
     assert "needs its own" in release.helm("upgrade", CHART, IMAGE, "--set=tls.existingSecret=quorate-tls-0", code=1)
 
 
-def test_the_job_completes_a_cluster_that_was_left_half_formed(release: Release) -> None:
+def test_the_job_accepts_a_cluster_that_is_formed_already(release: Release) -> None:
     release.install()
     for ordinal in range(3):
         eventually(release.node(ordinal).probe, "startup", release.ca)
-    eventually(release.quorate, "cluster", "init", "--cluster-version=12")
+    eventually(release.quorate, "cluster", "init")
     release.job().completes()
     assert json.loads(release.quorate("auth", "whoami"))["principal"] == "admin"
 

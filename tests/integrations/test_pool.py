@@ -14,7 +14,7 @@ import yaml
 from guide import run_guide, run_next_month
 from harness import PROGRAM, ROOT, eventually
 from jobs import TIMEOUT, events, holds, line
-from nodes import Nodes, start_nodes
+from nodes import Nodes
 
 PLAN = ROOT / "examples/gpu-pool/plan.yaml"
 TABLE = ROOT / "examples/gpu-pool.csv"
@@ -195,21 +195,6 @@ def test_the_settings_of_the_queue_are_set_and_shown(node: Nodes) -> None:
     node.run("cluster", "settings", "--waiter-limit", "7", "--backfill-window", "90s")
     shown = re.findall(r"(?:waiter-limit|backfill-window) +(.*)", node.run("cluster", "settings").stdout)
     assert shown == ["7", "1 min 30 s"]
-
-
-def test_no_new_field_is_sent_below_version_14(tmp_path: Path) -> None:
-    with start_nodes(tmp_path, version=13) as node:
-        for command in (
-            "reserve a:vcpus=1 --wait 1s",
-            "reserve a:vcpus=1 --priority 1",
-            "reserve a:vcpus=1 --preemptible --check",
-            "place vcpus=1 --preemptible --among a",
-            "quota set a vcpus 1 --notice 0s",
-            "cluster settings --waiter-limit 1",
-            "alert put stuck --scope a --on overdue",
-        ):
-            assert "needs cluster version 14" in node.run(*command.split(), code=4).stderr
-        assert events(node, "rejected") == 0
 
 
 def test_a_blocked_reserve_outlasts_the_leader(cluster: Nodes) -> None:

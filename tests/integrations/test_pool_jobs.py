@@ -6,14 +6,13 @@ import re
 import signal
 import subprocess
 from collections.abc import Callable
-from pathlib import Path
 from typing import Any
 
 import pytest
 import requests
 from harness import PROGRAM, eventually
 from jobs import STUBBORN, TIMEOUT, events, holds, job, line
-from nodes import Nodes, start_nodes
+from nodes import Nodes
 
 H100, A100, WEB = "acme/ml:h100", "acme/ml:a100", "acme/web:h100"
 TABLE = """scope,resource,limit,guarantee,notice
@@ -333,23 +332,3 @@ def test_flags_plans_tables_and_templates_set_max_run_and_half_life(pool: Nodes,
         run(manager, f"{patch} {flag} 0s", 2)
         run(manager, f"{patch} {flag} none")
     assert spans() == [None, None]
-
-
-def test_version_14_refuses_only_what_is_new(tmp_path: Path) -> None:
-    with start_nodes(tmp_path, version=14) as node:
-        node.run("apply", "-f", "-", stdin="a,vcpus,2\n")
-        run(node, "quota set a vcpus 1 --notice 1m --cap none")
-        run(node, "run a:vcpus=1 --wait 1h -- true")
-        hold = reserve(node, "a:vcpus=1 --wait 1h")
-        waiter = kill_waiting(node, "reserve a:vcpus=1 --wait 1h")
-        assert not get(node, waiter).get("unacknowledged")
-        for command in (
-            "reserve a:vcpus=2 --or a:vcpus=1",
-            "reserve a:vcpus=1 --for 1h",
-            "quota set a vcpus 1 --max-run 1h",
-            "quota set a vcpus --patch --half-life 1h",
-            f"hold extend {hold} --for 1h",
-            f"queue prioritize {waiter} 1",
-            "queue reclaim a vcpus",
-        ):
-            assert "needs cluster version 15" in run(node, command, 4)

@@ -6,13 +6,12 @@ import signal
 from collections.abc import Callable
 from contextlib import ExitStack
 from datetime import datetime
-from pathlib import Path
 
 import pytest
 import requests
 from harness import eventually
 from jobs import STUBBORN, TIMEOUT, events, holds, is_gone, job, line
-from nodes import Nodes, start_nodes
+from nodes import Nodes
 
 ML, WEB = "acme/ml:concurrent_gpus", "acme/web:concurrent_gpus"
 
@@ -80,18 +79,6 @@ def test_a_job_waits_outside_a_full_queue(pool: Nodes, consumer: str) -> None:
         assert "waiting: denied" in line(run.stderr)
         pool.run("release", hold)
         assert run.wait(TIMEOUT) == 0
-
-
-@pytest.mark.parametrize("version", [12, 13])
-def test_a_job_waits_without_a_queue_below_version_14(tmp_path: Path, version: int) -> None:
-    with start_nodes(tmp_path, version=version) as node:
-        node.run("apply", "-f", "-", stdin="acme/ml,concurrent_gpus,2\n")
-        node.run("run", f"{ML}=2", "--preemptible", "--wait", "1h", "--", "true", code=125)
-        hold = reserve(node, f"{ML}=2")
-        with job(node, f"{ML}=2 --wait 1h", "true") as run:
-            assert "waiting: denied" in line(run.stderr)
-            node.run("release", hold)
-            assert run.wait(TIMEOUT) == 0
 
 
 @pytest.mark.parametrize("watches", [256, 1])
@@ -202,19 +189,15 @@ def test_each_booking_in_the_way_is_announced_once_and_days_ahead(pool: Nodes, c
         assert (run.communicate(timeout=TIMEOUT), run.returncode) == ((b"", b""), 9)
 
 
-@pytest.mark.parametrize(
-    ("version", "flag", "looks"),
-    [(15, "", True), (15, "--for 1h", False), (15, "--preemptible", False), (14, "--preemptible", True)],
-)
-def test_a_job_looks_only_for_bookings_that_can_deny_it(tmp_path: Path, version: int, flag: str, looks: bool) -> None:
-    with start_nodes(tmp_path, version=version) as node:
-        with job(furnish(node), f"{ML}=1 --ttl 10s --grace 1ms {flag}") as run:
-            eventually(events, node, "renewed", 3)
-            run.communicate(timeout=TIMEOUT)
-        metrics = requests.get(f"http://{node.http[1]}/metrics", timeout=TIMEOUT).text
-        (calls,) = re.findall(r'(?i)quorate_request_duration_seconds_count\{operation="renew"\} (\d+)', metrics)
-        # The end of the job may cut one renewal short.
-        assert (int(calls) > events(node, "renewed") + 1) == looks
+@pytest.mark.parametrize(("flag", "looks"), [("", True), ("--for 1h", False), ("--preemptible", False)])
+def test_a_job_looks_only_for_bookings_that_can_deny_it(node: Nodes, flag: str, looks: bool) -> None:
+    with job(furnish(node), f"{ML}=1 --ttl 10s --grace 1ms {flag}") as run:
+        eventually(events, node, "renewed", 3)
+        run.communicate(timeout=TIMEOUT)
+    metrics = requests.get(f"http://{node.http[1]}/metrics", timeout=TIMEOUT).text
+    (calls,) = re.findall(r'(?i)quorate_request_duration_seconds_count\{operation="renew"\} (\d+)', metrics)
+    # The end of the job may cut one renewal short.
+    assert (int(calls) > events(node, "renewed") + 1) == looks
 
 
 def test_a_booking_ends_a_job_after_two_warnings(pool: Nodes, consumer: str) -> None:

@@ -11,7 +11,7 @@ from typing import Any
 import pytest
 from guide import blocks
 from harness import ROOT, eventually, running
-from nodes import Nodes, start_nodes
+from nodes import Nodes
 from slurm import PAGE, Controller
 
 PROLOG = ROOT / "deploy/slurm/prolog.sh"
@@ -434,18 +434,6 @@ def test_a_late_start_yields_to_a_booking_but_not_to_a_head(stubs: Stubs, node: 
     node.run("booking", "create", "acme/web:vcpus=8", "--from=+1h", "--until=+2h")
     assert stubs.released(job("1", 4, TimeLimit="2:00:00")) == []
     assert node.json("hold", "list")["holds"] == []
-
-
-def test_a_ledger_without_run_times_gets_none(tmp_path: Path) -> None:
-    with start_nodes(tmp_path / "old", version=14) as node:
-        stubs = Stubs(node, tmp_path)
-        assert stubs.released(job("1", 1, TimeLimit="30:00")) == ["1"]
-        stubs.released(job("1", 6, TimeLimit="30:00", State="RUNNING"))
-        assert stubs.controller.holds() == {"1": "6"}
-        jobs = job("2", 4, PriorityLong="1"), job("3", 3, PriorityLong="1"), job("4", 4, PriorityLong="2")
-        stubs.released(job("1", 6, State="RUNNING"), *jobs[:2])
-        assert stubs.released(*jobs) == ["4"]
-        assert queued(node) == ["3"]
 
 
 def test_a_hold_is_released_only_after_its_job_was_seen_held(stubs: Stubs) -> None:
