@@ -38,7 +38,7 @@ log = logging.getLogger("quorate")
 
 
 def max_run(lines: Lines) -> float:
-    return read_max_run(*sorted(lines)) or inf
+    return read_max_run(*sorted(lines))
 
 
 def time_left(gang: Gang, most: float = inf) -> float:
@@ -46,8 +46,8 @@ def time_left(gang: Gang, most: float = inf) -> float:
 
 
 def run_time(gang: Gang, lines: Lines) -> float:
-    most = read_max_run(*sorted(lines))
-    return min(time_left(gang, most) + MARGIN_SECONDS, most) if most else inf
+    most = max_run(lines)
+    return min(time_left(gang, most) + MARGIN_SECONDS, most)
 
 
 def choices(gang: Gang) -> list[Lines]:

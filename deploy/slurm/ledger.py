@@ -4,7 +4,6 @@ from __future__ import annotations
 
 import json
 import os
-import re
 import subprocess
 import time
 from collections import defaultdict
@@ -18,7 +17,6 @@ Lines = dict[str, Decimal]
 Hold = dict[str, Any]
 
 USAGE_ERROR = 2
-SECONDS = {"h": 3600, "m": 60, "s": 1, "ms": 0.001}
 
 
 class Outage(Exception):
@@ -128,19 +126,27 @@ def as_arguments(lines: Lines) -> list[str]:
 
 
 @cache
-def read_max_run(*names: str) -> float | None:
-    """The longest run time of these lines in seconds, or None if the ledger is too old for run times."""
-    # The token may not see the quotas above its scope, but a refusal names their bound.
+def read_max_run(*names: str) -> float:
+    """The longest run time of these lines in seconds."""
+    # Most lines have no max-run, which one dry run shows for all of them.
     try:
         ledger("reserve", "--check", "--for=3650d", "--", *(f"{name}=1" for name in names))
-    except LedgerError as error:
-        if found := re.search(r"may run for (.+) here \(max-run\)", str(error)):
-            return sum(int(count) * SECONDS[unit] for count, unit in re.findall(r"(\d+)([a-z]+)", found[1]))
-        if re.search("needs cluster version|unexpected argument '--for'", str(error)):
-            return None
-        if not isinstance(error, Rejection):
-            raise
+    except Rejection as error:
+        if error.details.get("precondition_failed", {}).get("reason") == "RUN_TOO_LONG":
+            return shortest_max_run(names)
     return inf
+
+
+def shortest_max_run(names: tuple[str, ...]) -> float:
+    """The standing has it even if the token may not see the quota that sets it."""
+    bounds_ms: list[int] = []
+    for name in names:
+        scope, resource = name.rsplit(":", 1)
+        standing = ledger("usage", "view", f"--resource={resource}", "--", scope)
+        bounds_ms += [int(quota["max_run_ms"]) for quota in standing["quotas"] if quota.get("max_run_ms")]
+    if not bounds_ms:
+        raise LedgerError("a max-run applies, but its length is not reported: upgrade the nodes and the quorate command")
+    return min(bounds_ms) / 1000
 
 
 def unique_key(job: str) -> str:
