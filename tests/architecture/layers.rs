@@ -1,4 +1,4 @@
-//! The folders of the service and of the command line: each uses only those below it.
+//! The folders of the service, the command line and `quorate kube`: each uses only those below it.
 
 use std::collections::BTreeMap;
 use std::fs;
@@ -9,7 +9,7 @@ use super::code;
 const MAX_ENTRIES: usize = 20;
 
 /// A folder, its module's path, and its layers from the bottom up.
-const LAYERED: [(&str, &str, &[&str]); 3] = [
+const LAYERED: [(&str, &str, &[&str]); 4] = [
     (
         "crates/server/src/service",
         "crate::service::",
@@ -20,6 +20,11 @@ const LAYERED: [(&str, &str, &[&str]); 3] = [
         "crates/cli/src/verbs",
         "crate::verbs::",
         &["capacity", "meter", "observe", "define", "integrate", "operate", "shell"],
+    ),
+    (
+        "crates/kube/src",
+        "crate::",
+        &["common", "model", "api", "ledger", "accounting", "queue", "controller", "admission", "program"],
     ),
 ];
 

@@ -8,7 +8,7 @@ use std::fs;
 use std::path::Path;
 
 /// A folder, the text that its code must not contain, and why. A module is banned however its path begins.
-const BANS: [(&str, &[&str], &str); 12] = [
+const BANS: [(&str, &[&str], &str); 14] = [
     (LEDGER, &["HashMap", "HashSet"], "hash order differs from run to run"),
     (LEDGER, &["f32", "f64"], "amounts are exact"),
     (LEDGER, &["async ", "std::thread"], "rules do not wait"),
@@ -46,6 +46,8 @@ const BANS: [(&str, &[&str], &str); 12] = [
         &["quorate_node", "quorate_server", "::raft", "::replica"],
         "it is a client, or works offline",
     ),
+    ("crates/kube/src/model", &["async ", "tokio::"], "it is plain data"),
+    ("crates/kube/src/ledger", &["crate::api", "kube::"], "it knows nothing of the API server"),
 ];
 
 const LEDGER: &str = "crates/ledger/src";

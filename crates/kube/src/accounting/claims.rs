@@ -1,61 +1,40 @@
 //! The device claims that are generated for a pod. Those of a queued pod draw on its gang's hold.
 
-use kube::Api;
-use kube::api::{ApiResource, DynamicObject};
-use quorate_base::values::kubernetes::is_dns_name;
-use serde::Deserialize;
+use std::sync::Arc;
 
-use crate::Kube;
-use crate::api::cache::Footprint;
-use crate::api::client::unreadable;
+use kube::api::{ApiResource, DynamicObject};
+use serde::Deserialize as _;
+
+use crate::api::cache::Cache;
+use crate::api::client::{Api, unreadable};
 use crate::common::error::Error;
+use crate::model::footprint::Footprint;
 use crate::model::kind::Kind;
-use crate::model::marks::Flavor;
+use crate::model::marks::GangKind;
 use crate::model::object::{Object, Reference};
 use crate::model::usage::{self, Amounts, Usage};
 
-const CLAIM_CONTROLLERS: [&str; 2] =
-    ["system:serviceaccount:kube-system:resource-claim-controller", "system:kube-controller-manager"];
-
-#[derive(Default, Deserialize)]
-#[serde(default)]
-pub(crate) struct UserInfo {
-    username: String,
-    groups: Vec<String>,
+pub(crate) struct Claims {
+    pub api: Arc<Api>,
+    pub cache: Arc<Cache>,
+    /// Whether claims are counted, and a queue is switched on.
+    pub are_queued: bool,
 }
 
-pub(crate) fn claimant(kind: &Kind, claim: &Object) -> Option<Reference> {
-    let owner = claim
-        .controller()
-        .filter(|it| *kind == Kind::ResourceClaim && it.kind == "Pod" && is_dns_name(&it.name))?;
-    Some(Reference {
-        kind: Kind::Pod,
-        namespace: claim.metadata.namespace.clone(),
-        name: owner.name.clone(),
-        uid: owner.uid.clone(),
-    })
-}
-
-impl Kube {
-    fn queues_claims(&self) -> bool {
-        self.kinds.contains(&Kind::ResourceClaim) && self.queues().next().is_some()
-    }
-
+impl Claims {
     /// Gives a claim the gang of its pod, if the cache lacks that pod.
     pub(crate) async fn with_claimant(&self, mut footprint: Footprint) -> Result<Footprint, Error> {
-        if let Some(pod) = footprint
-            .claimant
-            .as_ref()
-            .filter(|pod| self.queues_claims() && self.cache.footprint(pod).is_none())
+        if let Some(pod) =
+            footprint.claimant.as_ref().filter(|pod| self.are_queued && self.cache.footprint(pod).is_none())
         {
             let stored = self.api.get(&Kind::Pod, &pod.namespace, &pod.name).await?;
-            footprint.gang = stored.filter(|it| it.metadata.uid == pod.uid).as_ref().and_then(Flavor::of);
+            footprint.gang = stored.filter(|it| it.metadata.uid == pod.uid).as_ref().and_then(GangKind::of);
         }
         Ok(footprint)
     }
 
     /// A claim's spec is immutable, so the cache is good enough.
-    async fn claim(&self, namespace: &str, name: &str) -> Result<Option<Footprint>, Error> {
+    pub(crate) async fn footprint(&self, namespace: &str, name: &str) -> Result<Option<Footprint>, Error> {
         let kind = Kind::ResourceClaim;
         let named = Reference {
             kind: kind.clone(),
@@ -69,38 +48,6 @@ impl Kube {
         }
     }
 
-    /// The claim of a waiting pod is not counted, so nothing else may use it or pass for it.
-    pub(crate) async fn guard_claims(
-        &self,
-        kind: &Kind,
-        new: &Object,
-        old: Option<&Object>,
-        user: &UserInfo,
-    ) -> Result<(), Error> {
-        if !self.queues_claims() {
-            return Ok(());
-        }
-        let named = new.spec.resource_claims.iter().filter_map(|it| it.resource_claim_name.as_ref());
-        for name in named.filter(|_| old.is_none()) {
-            if let Some(claim) = self.claim(&new.metadata.namespace, name).await?
-                && self.is_left_to_gang(&self.with_claimant(claim).await?)
-            {
-                return Err(Error::Invalid(format!("the ResourceClaim {name} belongs to a queued pod")));
-            }
-        }
-        let is_trusted = CLAIM_CONTROLLERS.contains(&user.username.as_str())
-            || user.groups.iter().any(|it| it == "system:masters");
-        if !is_trusted
-            && claimant(kind, new) != old.and_then(|old| claimant(kind, old))
-            && self.is_left_to_gang(&self.with_claimant(Footprint::of(kind, new)).await?)
-        {
-            return Err(Error::Invalid(
-                "a queued pod owns only the ResourceClaims of its templates".to_owned(),
-            ));
-        }
-        Ok(())
-    }
-
     /// The usage of a stored pod with its generated claims, and whether all of those exist.
     pub(crate) async fn stored_size(&self, pod: &Object) -> Result<(Amounts, bool), Error> {
         let (mut size, mut is_whole) = (Usage::of(&Kind::Pod, pod).amounts, true);
@@ -108,11 +55,11 @@ impl Kube {
             .spec
             .resource_claims
             .iter()
-            .filter(|it| it.resource_claim_template_name.is_some() && self.queues_claims())
+            .filter(|it| it.resource_claim_template_name.is_some() && self.are_queued)
         {
             let status = pod.status.resource_claim_statuses.iter().find(|it| it.name == entry.name);
             if let Some(name) = status.and_then(|it| it.resource_claim_name.as_ref())
-                && let Some(Footprint { amounts, .. }) = self.claim(&pod.metadata.namespace, name).await?
+                && let Some(Footprint { amounts, .. }) = self.footprint(&pod.metadata.namespace, name).await?
             {
                 usage::add(&mut size, usage::growth(&usage::ended(&amounts), &amounts));
             } else {
@@ -126,12 +73,12 @@ impl Kube {
     pub(crate) async fn planned_size(&self, namespace: &str, pod: &Object) -> Result<Amounts, Error> {
         let Usage { amounts: mut size, mut problems } = Usage::of(&Kind::Pod, pod);
         let names = pod.spec.resource_claims.iter().filter_map(|it| it.resource_claim_template_name.as_ref());
-        for name in names.filter(|_| self.queues_claims()) {
+        for name in names.filter(|_| self.are_queued) {
             let resource = ApiResource {
                 plural: "resourceclaimtemplates".to_owned(),
                 ..self.api.resource(&Kind::ResourceClaim)
             };
-            match Api::<DynamicObject>::namespaced_with(self.api.client(), namespace, &resource)
+            match kube::Api::<DynamicObject>::namespaced_with(self.api.client(), namespace, &resource)
                 .get(name)
                 .await
             {

@@ -1,40 +1,47 @@
 //! A *standby* keeps room for the next pod of a workload, and costs nothing. It is the room of a pod that has ended,
 //! or a waiter that reclaims for a denied one.
 
-use std::cmp::Reverse;
 use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, MutexGuard};
-use std::time::Duration;
 
 use quorate_base::clock::{Clock as _, SystemClock};
+use quorate_base::reason;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
-use rust_decimal::Decimal;
 use tokio::sync::Notify;
 
-use crate::Kube;
-use crate::admission::reserve::Demand;
+use super::shortfall::{Shortfall, shortfall_of};
+use super::standby;
+use crate::api::client::Api;
+use crate::api::permissions::Permissions;
 use crate::common::error::Error;
-use crate::ledger::holds::{self, TERMS, is_waiting};
+use crate::common::metrics::Metrics;
+use crate::ledger::booking::still_draws;
+use crate::ledger::catalog::Catalog;
+use crate::ledger::client::Ledger;
+use crate::ledger::holds::{self, STANDBY_FAMILY, TERMS, is_waiting};
+use crate::ledger::swap::swap;
 use crate::model::usage::{Amounts, growth};
 use crate::model::workload::Workload;
 
-pub(crate) const FAMILY: &str = "kube-standby";
 /// Above the longest backoff of Kubernetes' controllers, 1,000 s.
 const TTL_MS: u64 = 20 * 60_000;
-const POLL: Duration = Duration::from_secs(2);
+/// How long a standby waits to reclaim.
+pub(crate) const RECLAIM_WAIT_MS: u64 = 24 * 3_600_000;
 
-#[derive(Default)]
 pub(crate) struct Standbys {
+    api: Arc<Api>,
+    permissions: Arc<Permissions>,
+    ledger: Arc<Ledger>,
+    catalog: Arc<Catalog>,
+    metrics: Arc<Metrics>,
     /// The jobs that have a standby, with the number of usable ones. Other admissions need no further call.
     jobs: Mutex<BTreeMap<String, usize>>,
-    review_due: Notify,
+    pub review_due: Notify,
 }
 
-type Reserved = Result<v1::ReserveResponse, Error>;
-
 /// The result of offering standbys to a new pod.
-pub(crate) enum Taken<T> {
+pub(crate) enum TakeOutcome<T> {
     Swapped(T),
     /// The pod is larger, and the difference was denied for this reason. The standbys stay, as a rollback needs them.
     Short(Error),
@@ -53,29 +60,66 @@ pub(crate) fn is_usable(hold: &v1::Hold) -> bool {
     !is_waiting(hold) && hold.notice_ends_at_ms == 0
 }
 
-impl Kube {
-    pub(crate) fn standby_jobs(&self) -> MutexGuard<'_, BTreeMap<String, usize>> {
-        self.standbys.jobs.lock().expect("nothing panics while it holds the standbys")
+impl Standbys {
+    pub(crate) fn new(
+        api: Arc<Api>,
+        permissions: Arc<Permissions>,
+        ledger: Arc<Ledger>,
+        catalog: Arc<Catalog>,
+        metrics: Arc<Metrics>,
+    ) -> Self {
+        Self { api, permissions, ledger, catalog, metrics, jobs: Mutex::default(), review_due: Notify::new() }
+    }
+
+    fn jobs(&self) -> MutexGuard<'_, BTreeMap<String, usize>> {
+        self.jobs.lock().expect("nothing panics while it holds the standbys")
+    }
+
+    pub(crate) fn note_job(&self, job: &str) {
+        self.jobs().entry(job.to_owned()).or_default();
+    }
+
+    pub(crate) fn may_exist(&self, workload: &Workload) -> bool {
+        self.jobs().contains_key(&workload.job())
     }
 
     /// As of the last review.
-    pub(crate) fn known_standbys(&self, workload: &Workload) -> usize {
-        self.standby_jobs().get(&workload.job()).copied().unwrap_or(0)
+    pub(crate) fn known_usable(&self, workload: &Workload) -> usize {
+        self.jobs().get(&workload.job()).copied().unwrap_or(0)
     }
 
     /// This cluster's standbys of a job, or of all for "".
-    pub(crate) async fn list_standbys(&self, job: &str) -> Result<v1::ListHoldsResponse, Error> {
-        let mut listed = holds::list(&self.client, &self.consumer(FAMILY), job).await?;
-        listed.holds.retain(|hold| self.is_own(hold));
+    pub(crate) async fn list(&self, job: &str) -> Result<v1::ListHoldsResponse, Error> {
+        let mut listed =
+            holds::list(&self.ledger.client, &self.ledger.consumer_of(STANDBY_FAMILY), job).await?;
+        listed.holds.retain(|hold| self.ledger.is_own(hold));
         Ok(listed)
     }
 
-    pub(crate) fn standby(&self, workload: &Workload, request: v1::ReserveRequest) -> v1::ReserveRequest {
+    /// Reads all standbys and remembers their jobs. Returns the ledger's epoch, and the standbys by job.
+    pub(crate) async fn refresh(&self) -> Result<(u64, BTreeMap<String, Vec<v1::Hold>>), Error> {
+        let (before, mut by_job) = (self.jobs().clone(), BTreeMap::<_, Vec<_>>::new());
+        let listed = self.list("").await?;
+        for hold in listed.holds {
+            by_job.entry(hold.job.clone()).or_default().push(hold);
+        }
+        self.jobs().retain(|job, _| !before.contains_key(job) || by_job.contains_key(job));
+        let usable = |holds: &[v1::Hold]| holds.iter().filter(|hold| is_usable(hold)).count();
+        self.jobs().extend(by_job.iter().map(|(job, holds)| (job.clone(), usable(holds))));
+        Ok((listed.epoch_id, by_job))
+    }
+
+    pub(crate) async fn shortfall(&self, workload: &Workload) -> Result<Shortfall, Error> {
+        shortfall_of(&self.api, &self.catalog, workload).await
+    }
+
+    /// Makes a reservation that of a workload's standby.
+    pub(crate) fn request(&self, workload: &Workload, request: v1::ReserveRequest) -> v1::ReserveRequest {
         v1::ReserveRequest {
             key: String::new(),
-            consumer: self.consumer(FAMILY),
+            consumer: self.ledger.consumer_of(STANDBY_FAMILY),
             job: workload.job(),
-            labels: workload.labels().into_iter().chain(self.owner_labels()).collect(),
+            labels: workload.labels().into_iter().chain(self.ledger.owner_labels()).collect(),
             ttl_ms: Some(TTL_MS),
             ..request
         }
@@ -94,7 +138,7 @@ impl Kube {
             return Ok(false);
         };
         let is_only_counted = freed.keys().all(|resource| self.catalog.is_object_count(resource));
-        if is_only_counted || !old.iter().all(is_usable) || self.still_draws(first).await? {
+        if is_only_counted || !old.iter().all(is_usable) || still_draws(&self.ledger.client, first).await? {
             return Ok(false);
         }
         let terms = first.labels.get_key_value(TERMS);
@@ -108,15 +152,15 @@ impl Kube {
             run_ms: run_left_ms(old).filter(|_| terms.is_some()),
             ..Default::default()
         };
-        let mut request = self.standby(workload, request);
+        let mut request = self.request(workload, request);
         request.labels.extend(terms.map(|(key, value)| (key.clone(), value.clone())));
-        match Box::pin(self.swap(old, request)).await {
+        match Box::pin(swap(&self.ledger, old, request)).await {
             Err(error) if error.is_transient() => Err(error),
             Err(error) if error.is_lost_race() => Err(Error::Later("its holds are still changing")),
             Err(_) => Ok(false),
             Ok(_) => {
-                self.count_change("standby");
-                self.standbys.review_due.notify_one();
+                self.metrics.count_change("standby");
+                self.review_due.notify_one();
                 Ok(true)
             }
         }
@@ -127,15 +171,15 @@ impl Kube {
         &self,
         standbys: &[v1::Hold],
         request: v1::ReserveRequest,
-    ) -> Result<Taken<v1::ReserveResponse>, Error> {
+    ) -> Result<TakeOutcome<v1::ReserveResponse>, Error> {
         if let Some(denial) = Box::pin(self.queue_growth(standbys, &request)).await? {
-            return Ok(Taken::Short(denial));
+            return Ok(TakeOutcome::Short(denial));
         }
-        match Box::pin(self.swap(standbys, request)).await {
+        match Box::pin(swap(&self.ledger, standbys, request)).await {
             Err(error) if !error.is_transient() && !error.is_lost_race() => {
-                self.release_standbys(standbys).await.map(|()| Taken::Released)
+                self.release(standbys).await.map(|()| TakeOutcome::Released)
             }
-            swapped => swapped.map(Taken::Swapped),
+            swapped => swapped.map(TakeOutcome::Swapped),
         }
     }
 
@@ -162,17 +206,17 @@ impl Kube {
             ttl_ms: Some(last.expires_at_ms.saturating_sub(last.created_at_ms).clamp(1_000, TTL_MS)),
             ..request.clone()
         };
-        let denial = match Box::pin(self.client.check(more.clone())).await.map_err(Error::from) {
+        let denial = match Box::pin(self.ledger.client.check(more.clone())).await.map_err(Error::from) {
             Err(error) if error.is_transient() => return Err(error),
             Err(error) if matches!(error.reason(), Some(Reason::Denied(_))) => error,
             _ => return Ok(None),
         };
         more.wait_ms = Some(TTL_MS);
         // An amount above the limit cannot wait.
-        if Box::pin(self.client.check(more.clone())).await.is_ok() {
+        if Box::pin(self.ledger.client.check(more.clone())).await.is_ok() {
             let size = crc32c::crc32c(format!("{lacking:?}").as_bytes());
             more.key = format!("{}/{}+{size:08x}", more.consumer, last.hold_id);
-            if let Err(error) = Box::pin(holds::reserve(&self.client, more)).await
+            if let Err(error) = Box::pin(holds::reserve(&self.ledger.client, more)).await
                 && error.is_transient()
             {
                 return Err(error);
@@ -181,9 +225,9 @@ impl Kube {
         Ok(Some(denial))
     }
 
-    pub(crate) async fn release_standbys(&self, standbys: &[v1::Hold]) -> Result<(), Error> {
+    pub(crate) async fn release(&self, standbys: &[v1::Hold]) -> Result<(), Error> {
         let releases = standbys.iter().map(|hold| holds::resizing(hold, &Amounts::new()));
-        for part in self.batch(releases.collect()).await? {
+        for part in self.ledger.batch(releases.collect()).await? {
             match holds::outcome(part) {
                 Err(error) if !error.is_lost_race() => return Err(error),
                 _ => {}
@@ -192,127 +236,26 @@ impl Kube {
         Ok(())
     }
 
-    /// Follows up the reservation of a plain pod. A failure here keeps its outcome: a denial must not fail open.
-    pub(crate) async fn with_standby(
-        &self,
-        demand: &Demand<'_>,
-        request: v1::ReserveRequest,
-        mut reserved: Reserved,
-    ) -> Reserved {
-        let Some(workload) = &demand.workload else { return reserved };
-        let following = async {
-            if matches!(reserved.as_ref().err().and_then(Error::reason), Some(Reason::Denied(_)))
-                && let Some(grant) = self.after_denial(workload, request).await?
-            {
-                reserved = Ok(grant);
-            }
-            // The review cannot tell that such a workload has its pod now.
-            if reserved.is_ok()
-                && !self.keeps_room(workload)
-                && self.standby_jobs().contains_key(&workload.job())
-            {
-                self.release_standbys(&self.list_standbys(&workload.job()).await?.holds).await?;
-            }
-            Ok(())
-        };
-        let followed = tokio::time::timeout_at(demand.waits_until, Box::pin(following)).await;
-        if let Err(error) = followed.unwrap_or(Err(Error::Later("no answer in time"))) {
-            self.report(&format!("find room for {}", demand.object.job()), &error);
-        }
-        reserved
-    }
-
     /// Whether the room of a plain pod passes to its replacement.
     pub(crate) fn keeps_room(&self, workload: &Workload) -> bool {
-        workload.is_service() && self.may_get(workload.kind_and_name().0)
+        workload.is_service() && self.permissions.may_get(workload.kind_and_name().0)
     }
 
-    async fn after_denial(
-        &self,
-        workload: &Workload,
-        request: v1::ReserveRequest,
-    ) -> Result<Option<v1::ReserveResponse>, Error> {
-        loop {
-            let listed = self.list_standbys(&workload.job()).await?;
-            let usable: Vec<_> = listed.holds.iter().filter(|hold| is_usable(hold)).cloned().collect();
-            if usable.is_empty() {
-                return Box::pin(self.reclaim(workload, request, &listed)).await.map(|()| None);
+    /// Whether a replica whose draw was refused takes ordinary room.
+    pub(crate) async fn leaves_booking(&self, workload: &Workload, refusal: &Error) -> Result<bool, Error> {
+        match refusal.precondition() {
+            reason::UNKNOWN_BOOKING | reason::BOOKING_EXCEEDED => Ok(true),
+            // A service that started early would take its room twice during the window.
+            reason::BOOKING_NOT_OPEN => {
+                Ok(Box::pin(self.shortfall(workload)).await?.may_run || self.has_standby(workload).await?)
             }
-            usable.iter().for_each(|standby| self.renewals.note(standby));
-            let key = format!("{}#s{}", request.key, listed.revision);
-            match self.take_room(&usable, v1::ReserveRequest { key, ..request.clone() }).await {
-                // A controller creates several pods at once.
-                Err(error) if error.is_lost_race() => {}
-                Err(error) => return Err(error),
-                Ok(Taken::Released) => {}
-                Ok(Taken::Short(_)) => return Ok(None),
-                Ok(Taken::Swapped(grant)) => return Ok(Some(grant)),
-            }
+            // Its own standby may be in the way.
+            _ if matches!(refusal.reason(), Some(Reason::Denied(_))) => self.has_standby(workload).await,
+            _ => Ok(false),
         }
     }
 
-    pub(crate) async fn keep_reviewing_standbys(self: Arc<Self>) {
-        loop {
-            if let Err(error) = Box::pin(self.review_standbys()).await {
-                self.report("list standbys", &error);
-            }
-            let _is_late = tokio::time::timeout(POLL, self.standbys.review_due.notified()).await;
-        }
-    }
-
-    async fn review_standbys(&self) -> Result<(), Error> {
-        let (before, mut by_job) = (self.standby_jobs().clone(), BTreeMap::<_, Vec<_>>::new());
-        let listed = self.list_standbys("").await?;
-        self.note_epoch(listed.epoch_id);
-        for hold in listed.holds {
-            by_job.entry(hold.job.clone()).or_default().push(hold);
-        }
-        self.standby_jobs().retain(|job, _| !before.contains_key(job) || by_job.contains_key(job));
-        let usable = |holds: &[v1::Hold]| holds.iter().filter(|hold| is_usable(hold)).count();
-        self.standby_jobs().extend(by_job.iter().map(|(job, holds)| (job.clone(), usable(holds))));
-        for (job, standbys) in by_job {
-            if let Err(error) = Box::pin(self.review_workload(&job, standbys)).await {
-                self.report(&format!("review the standbys of {job}"), &error);
-            }
-        }
-        Ok(())
-    }
-
-    /// Releases the standbys that a workload does not need, and offers the rest to its gated pods.
-    async fn review_workload(&self, job: &str, listed: Vec<v1::Hold>) -> Result<(), Error> {
-        let Some(workload) = Workload::of_hold(&listed[0]) else {
-            return self.release_standbys(&listed).await;
-        };
-        let need = self.need(&workload).await?;
-        // A pod that has taken a standby meanwhile would count twice.
-        if self.list_standbys(job).await?.holds != listed {
-            return Ok(());
-        }
-        let is_queued = listed[0].labels.contains_key(TERMS);
-        let oldest_ms = SystemClock.now_ms().saturating_sub(self.settings.admission_ttl_ms / 2);
-        let (mut kept, mut surplus): (Vec<_>, Vec<_>) = listed.into_iter().partition(|hold| {
-            hold.notice_ends_at_ms == 0
-                && (need.lacking.is_some() || !is_queued || hold.created_at_ms > oldest_ms)
-        });
-        // The rest of a standby that a smaller pod has taken goes first, after the waiters.
-        let size = |hold: &v1::Hold| holds::amounts(hold).map_or(Decimal::ZERO, |it| it.values().sum());
-        kept.sort_by_key(|hold| (is_waiting(hold), Reverse(size(hold))));
-        let wanted = need.lacking.unwrap_or(if is_queued { usize::MAX } else { 1 });
-        // Larger pods need several standbys each.
-        let mut needed = need.pod_size;
-        needed.values_mut().for_each(|amount| *amount = amount.saturating_mul(wanted.into()));
-        let mut count = wanted.min(kept.len());
-        while let Some(next) = kept.get(count) {
-            let (lacking, offered) = (growth(&holds::total(&kept[..count])?, &needed), holds::amounts(next)?);
-            if !offered.keys().any(|resource| lacking.contains_key(resource)) {
-                break;
-            }
-            count += 1;
-        }
-        surplus.extend(kept.drain(count..).rev());
-        if let Some(gangs) = self.pods.as_ref().filter(|_| !kept.is_empty()) {
-            need.waiting.into_iter().for_each(|gang| gangs.wake(gang));
-        }
-        self.release_standbys(&surplus).await
+    async fn has_standby(&self, workload: &Workload) -> Result<bool, Error> {
+        Ok(self.list(&workload.job()).await?.holds.iter().any(standby::is_usable))
     }
 }

@@ -1,19 +1,25 @@
 //! The reservation that admits a create or a growth. It expires, since the request may still fail.
 
-use std::collections::BTreeMap;
-use std::sync::MutexGuard;
+use std::sync::Arc;
 
 use quorate_base::reason;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, v1};
 use tokio::time::Instant;
 
-use crate::Kube;
-use crate::api::cache::Footprint;
+use super::reclaim::Reclaimer;
+use crate::accounting::sizer::Sizer;
+use crate::accounting::standby::Standbys;
+use crate::api::watch::Watches;
 use crate::common::error::Error;
-use crate::controller::pending::Grant;
-use crate::ledger::holds::{self, BASE, BOOKING};
+use crate::controller::pending::{Grant, PendingAdmissions};
+use crate::ledger::catalog::Catalog;
+use crate::ledger::client::Ledger;
+use crate::ledger::dry_run::check_as_committed;
+use crate::ledger::holds::{self, BASE};
 use crate::ledger::plan::{self, Desired};
+use crate::model::footprint::Footprint;
+use crate::model::marks::BOOKING;
 use crate::model::object::{Owner, Reference};
 use crate::model::usage::growth;
 use crate::model::workload::{OWNER, Workload};
@@ -22,7 +28,7 @@ use crate::model::workload::{OWNER, Workload};
 const MAX_ATTEMPTS: u8 = 5;
 
 /// A create or an update that takes more.
-pub(crate) struct Demand<'a> {
+pub(super) struct AdmissionDemand<'a> {
     pub review_uid: &'a str,
     pub object: Reference,
     pub owner: Option<&'a Owner>,
@@ -52,12 +58,20 @@ fn warnings(grant: &v1::ReserveResponse) -> Vec<String> {
     grant.warnings.iter().map(quorate_describe::over_text).collect()
 }
 
-impl Kube {
-    pub(crate) fn max_ttls(&self) -> MutexGuard<'_, BTreeMap<String, u64>> {
-        self.max_ttls.lock().expect("nothing panics while it holds the TTLs")
-    }
+pub(crate) struct Reserver {
+    pub admission_ttl_ms: u64,
+    pub fails_open: bool,
+    pub watches: Arc<Watches>,
+    pub ledger: Arc<Ledger>,
+    pub catalog: Arc<Catalog>,
+    pub sizer: Arc<Sizer>,
+    pub standbys: Arc<Standbys>,
+    pub pending: Arc<PendingAdmissions>,
+    pub reclaimer: Reclaimer,
+}
 
-    pub(crate) async fn reserve_for(&self, client: &Client, mut demand: Demand<'_>) -> Reserved {
+impl Reserver {
+    pub(super) async fn reserve(&self, client: &Client, mut demand: AdmissionDemand<'_>) -> Reserved {
         let (mut attempt, mut skipped) = (0, None);
         loop {
             let error = match Box::pin(self.try_reserve(client, &demand, attempt)).await {
@@ -67,10 +81,10 @@ impl Kube {
             match error.reason() {
                 Some(Reason::UnknownQuotas(_) | Reason::UnknownResources(_)) => {
                     self.catalog.forget_quotas();
-                    self.refresh_catalog().await?;
+                    self.catalog.refresh(&self.ledger.client).await?;
                 }
                 Some(Reason::TtlTooLong(limit)) => {
-                    self.max_ttls().insert(demand.scope.clone(), limit.maximum_ms);
+                    self.catalog.note_max_ttl(&demand.scope, limit.maximum_ms);
                 }
                 // A role without `force` may not defer a cost.
                 _ if error.precondition() == reason::PERMISSION_DENIED && demand.defer_cost => {
@@ -88,39 +102,40 @@ impl Kube {
         }
     }
 
-    async fn takes_ordinary_room(&self, demand: &Demand<'_>, refusal: &Error) -> bool {
+    async fn takes_ordinary_room(&self, demand: &AdmissionDemand<'_>, refusal: &Error) -> bool {
         let Some(workload) = demand.workload.as_ref().filter(|_| demand.is_replica && demand.booking_id != 0)
         else {
             return false;
         };
         // A failed read must not fail open, and ordinary room is within every limit.
         let leaves =
-            tokio::time::timeout_at(demand.waits_until, self.leaves_booking(workload, refusal)).await;
+            tokio::time::timeout_at(demand.waits_until, self.standbys.leaves_booking(workload, refusal))
+                .await;
         !matches!(leaves, Ok(Ok(false)))
     }
 
-    async fn try_reserve(&self, client: &Client, demand: &Demand<'_>, attempt: u8) -> Reserved {
-        let Demand { object, scope, .. } = demand;
-        let base = demand.old.as_ref().map(|old| self.convert(old)).transpose()?.unwrap_or_default();
+    async fn try_reserve(&self, client: &Client, demand: &AdmissionDemand<'_>, attempt: u8) -> Reserved {
+        let AdmissionDemand { object, scope, .. } = demand;
+        let base = demand.old.as_ref().map(|old| self.sizer.convert(old)).transpose()?.unwrap_or_default();
         // No update changes the GPUs of a pod.
         let new = match demand.old {
-            Some(_) => self.convert(&demand.new)?,
-            None => self.convert_placed(&demand.new).await?,
+            Some(_) => self.sizer.convert(&demand.new)?,
+            None => self.sizer.convert_placed(&demand.new).await?,
         };
-        let amounts = self.governed(client, scope, growth(&base, &new)).await?;
+        let amounts = self.catalog.governed(client, scope, growth(&base, &new)).await?;
         if amounts.is_empty() {
             return Ok(None);
         }
-        let owner = match self.check_watches(&object.kind) {
+        let owner = match self.watches.check(&object.kind) {
             Ok(()) => demand.owner.filter(|_| demand.old.is_none()),
             // Without a watch no window would ever open.
-            Err(_) if self.settings.fails_open => None,
+            Err(_) if self.fails_open => None,
             Err(error) => return Err(error),
         };
         let held = Desired { scope: scope.clone(), amounts, defer_cost: demand.defer_cost };
-        let ttl_ms = self.max_ttls().get(scope).copied().unwrap_or(self.settings.admission_ttl_ms);
+        let ttl_ms = self.catalog.max_ttl_ms(scope).unwrap_or(self.admission_ttl_ms);
         let mut request =
-            v1::ReserveRequest { booking_id: demand.booking_id, ..self.reservation(object, &held) };
+            v1::ReserveRequest { booking_id: demand.booking_id, ..self.ledger.reservation(object, &held) };
         if demand.old.is_some() || attempt > 0 {
             request.key = format!("{}#{}.{attempt}", request.key, demand.review_uid);
         }
@@ -150,7 +165,7 @@ impl Kube {
         let request = v1::ReserveRequest { lasting: true, ttl_ms: Some(ttl_ms), ..request };
         let mut reserved = holds::reserve(client, request.clone()).await;
         if demand.booking_id == 0 {
-            reserved = Box::pin(self.with_standby(demand, request, reserved)).await;
+            reserved = Box::pin(self.reclaimer.with_standby(demand, request, reserved)).await;
         }
         let grant = reserved?;
         let (hold_id, mut warnings, at) = (grant.hold_id, warnings(&grant), Instant::now());
@@ -160,7 +175,7 @@ impl Kube {
             && let Ok(v1::GetHoldResponse { hold: Some(hold), .. }) = Box::pin(client.get_hold(hold_id)).await
             && hold.ends_at_ms != 0
         {
-            self.renewals.note(&hold);
+            self.ledger.renewals.note(&hold);
             warnings.push(OUTLIVES_RUN.to_owned());
         }
         Ok(Some(warnings))
@@ -175,7 +190,7 @@ impl Kube {
         more: &Desired,
         ttl_ms: u64,
     ) -> Result<bool, Error> {
-        let holds = self.holds_of(client, object).await?.holds;
+        let holds = self.ledger.holds_of(client, object).await?.holds;
         let same = holds.iter().find(|hold| {
             hold.labels.get(BASE).is_some_and(|label| label == base)
                 && plan::holds_exactly(hold, &more.scope, &more.amounts)
@@ -187,11 +202,4 @@ impl Kube {
             renewed => renewed.map(|_| true),
         }
     }
-}
-
-async fn check_as_committed(
-    client: &Client,
-    request: v1::ReserveRequest,
-) -> Result<v1::ReserveResponse, Error> {
-    Ok(Box::pin(client.check(v1::ReserveRequest { commit: true, key: String::new(), ..request })).await?)
 }

@@ -1,51 +1,17 @@
 //! The objects as the watches have shown them.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::atomic::AtomicU64;
 use std::sync::{Arc, Mutex, MutexGuard};
 
-use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use crate::accounting::claims;
-use crate::model::gpu_types::gpus;
+use crate::common::recent::RecentMap;
+use crate::model::footprint::Footprint;
 use crate::model::kind::Kind;
-use crate::model::marks::Flavor;
+use crate::model::marks::opts_in;
 use crate::model::object::{Object, Reference};
-use crate::model::placement::Placement;
-use crate::model::usage::{self, Amounts, Usage};
-use crate::queue;
-
-/// The part of an object that decides its holds.
-#[derive(Clone, PartialEq)]
-pub(crate) struct Footprint {
-    pub amounts: Amounts,
-    /// Whether it is a pod without a node.
-    pub is_unscheduled: bool,
-    /// The queue whose marks a pod carries.
-    pub gang: Option<Flavor>,
-    /// The pod that owns a device claim.
-    pub claimant: Option<Box<Reference>>,
-    /// Only of a pod with GPUs, so that others can share their footprint.
-    pub placement: Option<Box<Placement>>,
-}
-
-impl Footprint {
-    pub(crate) fn new(kind: &Kind, object: &Object, amounts: Amounts) -> Self {
-        let is_pod = *kind == Kind::Pod;
-        Self {
-            placement: (is_pod && !gpus(&amounts).is_zero()).then(|| Box::new(Placement::of(object))),
-            amounts,
-            is_unscheduled: is_pod && object.spec.node_name.is_empty(),
-            gang: Flavor::of(object).filter(|_| is_pod),
-            claimant: claims::claimant(kind, object).map(Box::new),
-        }
-    }
-
-    pub(crate) fn of(kind: &Kind, object: &Object) -> Self {
-        Self::new(kind, object, Usage::of(kind, object).amounts)
-    }
-}
+use crate::model::usage;
+use crate::model::workload::Workload;
 
 #[derive(Clone, Default)]
 pub(crate) struct View {
@@ -63,8 +29,7 @@ impl View {
         if *kind == Kind::Namespace {
             let (name, scope) = (&object.metadata.name, object.scope());
             self.queued.remove(name);
-            self.queued
-                .extend((!is_deleted && queue::opts_in(object) == Ok(Some(true))).then(|| name.clone()));
+            self.queued.extend((!is_deleted && opts_in(object) == Ok(Some(true))).then(|| name.clone()));
             return match is_deleted {
                 true => self.scopes.remove(name).flatten().is_some(),
                 false => self.scopes.insert(name.clone(), scope.clone()).is_some_and(|old| old != scope),
@@ -92,9 +57,8 @@ impl View {
 #[derive(Default)]
 pub(crate) struct Cache {
     state: Mutex<State>,
-    pub reconcile_due: Notify,
-    /// The ledger's epoch at the last reconcile.
-    pub reconciled_epoch: AtomicU64,
+    /// By uid, the workloads of the pods that are ending. Only the hold of an admission has that label.
+    pub leaving: RecentMap<Workload>,
 }
 
 #[derive(Default)]
@@ -119,7 +83,6 @@ impl Cache {
         state.view.objects.retain(|object, _| object.kind != *kind);
         state.view.objects.append(&mut list.objects);
         state.listed_at.insert(kind.clone(), Instant::now());
-        self.reconcile_due.notify_one();
     }
 
     /// Takes an event of a watch, and returns whether that changes what is counted.

@@ -19,7 +19,7 @@ use super::transport::Transport;
 use crate::common::error::Error;
 use crate::model::kind::Kind;
 use crate::model::node_filter::Term;
-use crate::model::object::Object;
+use crate::model::object::{Object, Reference};
 
 const GET_TIMEOUT: Duration = Duration::from_secs(5);
 pub(crate) const PAGE_SIZE: u32 = 250;
@@ -115,7 +115,18 @@ impl Api {
         }
     }
 
-    /// A whole object of version `v1`, which an older role may not be allowed to read.
+    /// The object as it is now, unless another has taken its name.
+    pub(crate) async fn stored(&self, object: &Reference) -> Result<Option<Object>, Error> {
+        let stored = self.get(&object.kind, &object.namespace, &object.name).await?;
+        Ok(stored.filter(|stored| stored.metadata.uid == object.uid))
+    }
+
+    /// The scope of a namespace as it is now.
+    pub(crate) async fn scope_of(&self, namespace: &str) -> Result<Option<String>, Error> {
+        Ok(self.get(&Kind::Namespace, "", namespace).await?.and_then(|namespace| namespace.scope()))
+    }
+
+    /// A whole object of version `v1`, which a narrower role may not be allowed to read.
     pub(crate) async fn look_up(
         &self,
         kind: &Kind,

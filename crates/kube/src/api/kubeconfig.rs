@@ -11,6 +11,8 @@ use kube::config::{ExecInteractiveMode, Kubeconfig};
 use quorate_process::is_secure_url;
 use serde_json::Value;
 
+use crate::common::error::first_line;
+
 const CONNECT_TIMEOUT: Duration = Duration::from_secs(5);
 /// Above the interval of a watch's bookmarks.
 const READ_TIMEOUT: Duration = Duration::from_secs(90);
@@ -117,9 +119,4 @@ fn unfold(value: &mut Value) {
             _ => unfold(field),
         }
     }
-}
-
-/// The later lines of a YAML error quote the input, credentials included.
-pub(crate) fn first_line(error: impl ToString) -> String {
-    error.to_string().lines().next().unwrap_or_default().to_owned()
 }

@@ -4,8 +4,6 @@ use quorate_base::reason;
 use quorate_client::ClientError;
 use quorate_client::v1::rejection::Reason;
 
-use crate::api::kubeconfig::first_line;
-
 #[derive(Debug, thiserror::Error)]
 pub enum Error {
     #[error("the ledger: {0}")]
@@ -71,4 +69,9 @@ impl Error {
             _ => None,
         }
     }
+}
+
+/// The later lines of a YAML error quote the input, credentials included.
+pub(crate) fn first_line(error: impl ToString) -> String {
+    error.to_string().lines().next().unwrap_or_default().to_owned()
 }

@@ -6,6 +6,8 @@ use prometheus::{
 use quorate_client::v1;
 use quorate_process::tls::Tls;
 
+use super::error::Error;
+
 const OUTCOMES: [&str; 8] = [
     "admitted",
     "uncounted",
@@ -25,7 +27,7 @@ pub(crate) struct Metrics {
     pub admission_seconds: Histogram,
     pub changes: IntCounterVec,
     pub reconciles: IntCounter,
-    pub errors: IntCounter,
+    errors: IntCounter,
     pub missing_permissions: IntGauge,
 }
 
@@ -75,6 +77,15 @@ impl Metrics {
             )?,
             registry,
         })
+    }
+
+    pub(crate) fn report(&self, action: &str, error: &Error) {
+        self.errors.inc();
+        tracing::warn!("{action}: {error}");
+    }
+
+    pub(crate) fn count_change(&self, action: &str) {
+        self.changes.with_label_values(&[action]).inc();
     }
 
     pub(crate) fn text(&self, is_ready: bool, tls: &Tls) -> String {

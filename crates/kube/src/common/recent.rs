@@ -7,15 +7,15 @@ use std::sync::{Mutex, MutexGuard};
 const GENERATION: usize = 8_192;
 
 /// The newer generation is first.
-pub(crate) struct Recent<T>(Mutex<[HashMap<String, T>; 2]>);
+pub(crate) struct RecentMap<T>(Mutex<[HashMap<String, T>; 2]>);
 
-impl<T> Default for Recent<T> {
+impl<T> Default for RecentMap<T> {
     fn default() -> Self {
         Self(Mutex::default())
     }
 }
 
-impl<T: Clone> Recent<T> {
+impl<T: Clone> RecentMap<T> {
     fn generations(&self) -> MutexGuard<'_, [HashMap<String, T>; 2]> {
         self.0.lock().expect("nothing panics while it holds the map")
     }

@@ -41,7 +41,7 @@ pub(crate) struct Grant {
 }
 
 #[derive(Default)]
-pub(crate) struct Pending {
+pub(crate) struct PendingAdmissions {
     state: Mutex<State>,
     slot_freed: Notify,
     pub commit_due: Notify,
@@ -66,7 +66,7 @@ struct Window {
 
 /// A place in an owner's window, for the time of a reservation.
 pub(crate) struct Slot<'a> {
-    pending: &'a Pending,
+    pending: &'a PendingAdmissions,
     owner: Option<OwnerKey>,
 }
 
@@ -87,7 +87,7 @@ impl State {
     }
 }
 
-impl Pending {
+impl PendingAdmissions {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("nothing panics while it holds the admissions")
     }

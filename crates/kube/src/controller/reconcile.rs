@@ -5,20 +5,29 @@
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
 use kube::runtime::watcher::DefaultBackoff;
-use quorate_client::v1;
 use quorate_client::v1::{HoldDriftKind, RepairOutcome};
+use quorate_client::{Client, v1};
+use tokio::sync::Notify;
 use tokio::time::sleep;
 
-use super::inventory::{Item, shards};
+use super::desired::DesiredState;
+use super::inventory::{Item, inventory, reconcile_request, shards};
+use super::sync::Syncer;
 use super::work_queue::Batch;
-use crate::Kube;
-use crate::RETRY;
-use crate::api::cache::View;
+use crate::accounting::sizer::Sizer;
+use crate::api::cache::{Cache, View};
+use crate::api::client::Api;
+use crate::api::permissions::Permissions;
+use crate::common::RETRY;
 use crate::common::error::Error;
+use crate::common::flag::Flag;
+use crate::common::metrics::Metrics;
+use crate::ledger::catalog::{self, Catalog};
+use crate::ledger::client::Ledger;
 use crate::ledger::plan;
 use crate::model::kind::Kind;
 use crate::model::object::{Object, Reference};
@@ -28,11 +37,32 @@ const MAX_NAMESPACES: usize = 16;
 const MAX_LEAKED: u32 = 256;
 const MAX_PAUSE: Duration = Duration::from_secs(8);
 
-impl Kube {
-    pub(crate) async fn keep_reconciling(self: Arc<Self>) {
-        let mut pause = self.settings.reconcile_interval;
+pub(crate) struct Reconciler {
+    pub kinds: Vec<Kind>,
+    pub interval: Duration,
+    pub api: Arc<Api>,
+    pub cache: Arc<Cache>,
+    pub permissions: Arc<Permissions>,
+    pub ledger: Arc<Ledger>,
+    /// With a timeout that suits a full comparison.
+    pub bulk_client: Client,
+    pub catalog: Arc<Catalog>,
+    pub sizer: Arc<Sizer>,
+    pub desired: Arc<DesiredState>,
+    pub syncer: Arc<Syncer>,
+    pub metrics: Arc<Metrics>,
+    pub reconcile_due: Arc<Notify>,
+    /// Set by the first comparison.
+    pub ready: Flag,
+    /// The ledger's epoch at the last comparison.
+    pub reconciled_epoch: AtomicU64,
+}
+
+impl Reconciler {
+    pub(super) async fn run(self: Arc<Self>) {
+        let mut pause = self.interval;
         loop {
-            let is_triggered = tokio::time::timeout(pause, self.cache.reconcile_due.notified()).await.is_ok();
+            let is_triggered = tokio::time::timeout(pause, self.reconcile_due.notified()).await.is_ok();
             if self.kinds.iter().any(|kind| self.cache.listed_at(kind).is_none()) {
                 continue;
             }
@@ -40,37 +70,46 @@ impl Kube {
             let is_whole = loop {
                 match Box::pin(self.reconcile()).await {
                     Ok(is_whole) => break is_whole,
-                    Err(error) => self.report("reconcile", &error),
+                    Err(error) => self.metrics.report("reconcile", &error),
                 }
                 sleep(backoff.next().unwrap_or(RETRY).min(MAX_PAUSE)).await;
             };
             // A hold that changed meanwhile may still follow the mapping or the quotas from before the trigger.
-            pause = if is_triggered && !is_whole { RETRY } else { self.settings.reconcile_interval };
-            self.renewals.look_now();
+            pause = if is_triggered && !is_whole { RETRY } else { self.interval };
+            self.ledger.renewals.look_now();
             self.metrics.reconciles.inc();
-            self.ready.send_replace(true);
+            self.ready.set();
+        }
+    }
+
+    pub(super) async fn keep_catalog_current(self: Arc<Self>) {
+        loop {
+            sleep(catalog::FRESH).await;
+            if let Err(error) = self.catalog.refresh(&self.ledger.client).await {
+                self.metrics.report("list resources", &error);
+            }
         }
     }
 
     /// A restore starts an epoch, and loses the holds that were made since its backup.
-    pub(crate) fn note_epoch(&self, epoch_id: u64) {
-        if self.cache.reconciled_epoch.load(Ordering::Relaxed) != epoch_id && *self.ready.borrow() {
-            self.cache.reconcile_due.notify_one();
+    pub(super) fn note_epoch(&self, epoch_id: u64) {
+        if self.reconciled_epoch.load(Ordering::Relaxed) != epoch_id && self.ready.is_set() {
+            self.reconcile_due.notify_one();
         }
     }
 
     /// Returns whether no hold was too new to compare.
-    async fn reconcile(self: &Arc<Self>) -> Result<bool, Error> {
-        let position = self.position().await?;
-        self.cache.reconciled_epoch.store(position.1.unwrap_or(0), Ordering::Relaxed);
-        self.refresh_catalog().await?;
+    async fn reconcile(&self) -> Result<bool, Error> {
+        let position = self.ledger.position().await?;
+        self.reconciled_epoch.store(position.1.unwrap_or(0), Ordering::Relaxed);
+        self.catalog.refresh(&self.ledger.client).await?;
         self.catalog.forget_quotas();
-        self.max_ttls().clear();
-        self.node_types.forget();
-        self.check_permissions().await?;
-        let items = self.inventory(self.cache.snapshot()).await?;
+        self.catalog.forget_max_ttls();
+        self.sizer.forget_nodes();
+        self.permissions.check().await?;
+        let items = inventory(&self.desired, &self.metrics, self.cache.snapshot()).await?;
         let (rest, is_whole) = self.repair_in_ledger(position, items).await?;
-        if self.sync_all(rest).await {
+        if self.syncer.sync_all(rest).await {
             Ok(is_whole)
         } else {
             Err(Error::Later("some repairs are outstanding"))
@@ -87,22 +126,22 @@ impl Kube {
         if answers.iter().any(|answer| answer.leaked + answer.missing + answer.differing > 0) {
             let namespaces = self.drifted_namespaces(&items, &answers).await?;
             items.retain(|item| namespaces.as_ref().is_some_and(|set| !set.contains(&item.object.namespace)));
-            items.extend(self.inventory(self.list(namespaces).await?).await?);
+            items.extend(inventory(&self.desired, &self.metrics, self.list(namespaces).await?).await?);
             answers = self.call_reconcile(position, &items, true).await?;
             answers.iter().for_each(|answer| self.count_repairs(answer));
         }
         let skipped = |count: fn(v1::ReconcileSkipped) -> u32| -> u32 {
             answers.iter().filter_map(|answer| answer.skipped).map(count).sum()
         };
-        self.report_foreign(&self.settings.consumer, skipped(|skipped| skipped.other_owner));
+        self.ledger.report_foreign(&self.ledger.consumer, skipped(|skipped| skipped.other_owner));
         // A reservation of our own may still pass, since a rule can create its scope. Otherwise it is reported.
         let mut rest: Batch = matching(&items, &answers, |drift| drift.outcome() == RepairOutcome::Rejected)
             .map(|object| (object.clone(), false))
             .collect();
         if skipped(|skipped| skipped.expiring + skipped.newer) > 0 {
             // Their objects may have been stored while no replica was watching.
-            for hold in self.list_holds(&self.client, "", plan::is_pending).await?.holds {
-                let stored = self.owner(&hold).filter(|object| self.cache.footprint(object).is_some());
+            for hold in self.ledger.list_holds(&self.ledger.client, "", plan::is_pending).await?.holds {
+                let stored = self.ledger.owner(&hold).filter(|object| self.cache.footprint(object).is_some());
                 rest.extend(stored.map(|object| (object, false)));
             }
         }
@@ -118,8 +157,12 @@ impl Kube {
     ) -> Result<Vec<v1::ReconcileResponse>, Error> {
         let mut answers = Vec::new();
         for prefix in shards(items) {
-            let request =
-                v1::ReconcileRequest { revision, epoch_id, apply, ..self.reconcile_request(items, &prefix) };
+            let request = v1::ReconcileRequest {
+                revision,
+                epoch_id,
+                apply,
+                ..reconcile_request(&self.ledger, items, &prefix)
+            };
             answers.push(Box::pin(self.bulk_client.reconcile(request)).await?);
         }
         Ok(answers)
@@ -142,12 +185,12 @@ impl Kube {
                 let (HoldDriftKind::Leaked, Some(&hold_id)) = (drift.kind(), drift.hold_ids.first()) else {
                     continue;
                 };
-                match Box::pin(self.client.get_hold(hold_id)).await.map_err(Error::from) {
+                match Box::pin(self.ledger.client.get_hold(hold_id)).await.map_err(Error::from) {
                     // Released meanwhile, which makes its key newer than the inventory.
                     Err(error) if error.is_lost_race() => {}
                     found => {
                         let Some(hold) = found?.hold else { continue };
-                        Box::pin(self.keep_room_of_unseen_pod(&hold)).await?;
+                        Box::pin(self.syncer.keep_room_of_unseen_pod(&hold)).await?;
                         namespaces.extend(hold.labels.get("namespace").cloned());
                     }
                 }
@@ -191,25 +234,14 @@ impl Kube {
                 _ => {}
             }
             if (drift.kind(), drift.outcome()) == (HoldDriftKind::Leaked, RepairOutcome::Rejected) {
-                self.report(&format!("release {}", drift.key), &Error::Invalid(drift.message.clone()));
+                self.metrics
+                    .report(&format!("release {}", drift.key), &Error::Invalid(drift.message.clone()));
             }
         }
         count("force", forced);
         count("release", released);
         if answer.repaired > 0 {
             tracing::info!(forced, released, "repaired the holds of {} objects", answer.repaired);
-        }
-    }
-
-    pub(crate) fn report_foreign(&self, consumer: &str, count: u32) {
-        if count > 0 {
-            let cluster = consumer.split_once('/').map_or(consumer, |(_, cluster)| cluster);
-            let problem = format!(
-                "{count} holds of {consumer} are not of this cluster, and are left alone; does another have the same \
-                 --cluster? After a rebuild, run: quorate kube cleanup --cluster {cluster} --keep {}",
-                self.cluster_uid.get().map_or("UID", String::as_str)
-            );
-            self.report("reconcile", &Error::Invalid(problem));
         }
     }
 }

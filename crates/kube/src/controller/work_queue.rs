@@ -14,7 +14,7 @@ const MAX_QUEUED: usize = 100_000;
 pub(crate) type Batch = BTreeMap<Reference, bool>;
 
 #[derive(Default)]
-pub(crate) struct Queue {
+pub(crate) struct WorkQueue {
     state: Mutex<State>,
     work_due: Notify,
 }
@@ -27,7 +27,7 @@ struct State {
     has_overflowed: bool,
 }
 
-impl Queue {
+impl WorkQueue {
     fn state(&self) -> MutexGuard<'_, State> {
         self.state.lock().expect("nothing panics while it holds the queue")
     }

@@ -8,19 +8,19 @@ use quorate_base::reason;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, ClientError, v1};
 use rust_decimal::Decimal;
+use tokio::sync::Notify;
 use tokio::time::Instant;
 
-use super::holds::lines;
+use super::holds;
 use super::resources::Resources;
-use crate::Kube;
 use crate::common::error::Error;
 use crate::model::gpu_types::GpuTypes;
 use crate::model::kind::Kind;
-use crate::model::object::{Object, Texts};
-use crate::model::usage::{Amounts, pod, scopes};
+use crate::model::object::Texts;
+use crate::model::usage::Amounts;
 
 /// How long a new resource or quota may go unnoticed.
-const FRESH: Duration = Duration::from_secs(2);
+pub(crate) const FRESH: Duration = Duration::from_secs(2);
 
 /// The most lines of a reservation.
 const MAX_LINES: usize = 64;
@@ -30,6 +30,8 @@ pub(crate) struct Catalog {
     kinds: Vec<Kind>,
     gpu_types: GpuTypes,
     known: Mutex<Known>,
+    /// Notified when objects may have to count differently.
+    reconcile_due: Arc<Notify>,
 }
 
 #[derive(Default)]
@@ -37,6 +39,8 @@ struct Known {
     resources: Resources,
     /// By scope and resource.
     quotas: BTreeMap<(String, String), Quota>,
+    /// By scope: a quota's `max_ttl` that is below the admission TTL.
+    max_ttls_ms: BTreeMap<String, u64>,
 }
 
 enum Quota {
@@ -46,20 +50,13 @@ enum Quota {
 }
 
 impl Catalog {
-    pub(crate) fn new(overrides: Texts) -> Self {
-        Self {
-            overrides,
-            kinds: Kind::ALWAYS.into(),
-            gpu_types: GpuTypes::default(),
-            known: Mutex::default(),
-        }
-    }
-
-    /// Adds the kinds of `--count`, and the GPU types.
-    pub(crate) fn counting(mut self, kinds: Vec<Kind>, gpu_types: GpuTypes) -> Self {
-        self.gpu_types = gpu_types;
-        self.kinds.extend(kinds);
-        self
+    pub(crate) fn new(
+        overrides: Texts,
+        kinds: Vec<Kind>,
+        gpu_types: GpuTypes,
+        reconcile_due: Arc<Notify>,
+    ) -> Self {
+        Self { overrides, kinds, gpu_types, known: Mutex::default(), reconcile_due }
     }
 
     fn known(&self) -> MutexGuard<'_, Known> {
@@ -83,6 +80,18 @@ impl Catalog {
 
     pub(crate) fn forget_quotas(&self) {
         self.known().quotas.clear();
+    }
+
+    pub(crate) fn max_ttl_ms(&self, scope: &str) -> Option<u64> {
+        self.known().max_ttls_ms.get(scope).copied()
+    }
+
+    pub(crate) fn note_max_ttl(&self, scope: &str, maximum_ms: u64) {
+        self.known().max_ttls_ms.insert(scope.to_owned(), maximum_ms);
+    }
+
+    pub(crate) fn forget_max_ttls(&self) {
+        self.known().max_ttls_ms.clear();
     }
 
     pub(crate) fn check_overrides(&self) -> Result<(), String> {
@@ -121,7 +130,7 @@ impl Catalog {
     }
 
     /// The governed amounts, unless the ledger has to be asked.
-    fn governed(&self, scope: &str, amounts: &Amounts) -> Option<Amounts> {
+    pub(crate) fn governed_from_memory(&self, scope: &str, amounts: &Amounts) -> Option<Amounts> {
         let (known, mut governed) = (self.known(), amounts.clone());
         for resource in amounts.keys() {
             match known.quotas.get(&(scope.to_owned(), resource.clone()))? {
@@ -134,54 +143,21 @@ impl Catalog {
         }
         Some(governed)
     }
-}
 
-impl Kube {
-    pub(crate) async fn keep_catalog_current(self: Arc<Self>) {
-        loop {
-            tokio::time::sleep(FRESH).await;
-            if let Err(error) = self.refresh_catalog().await {
-                self.report("list resources", &error);
-            }
-        }
-    }
-
-    pub(crate) async fn refresh_catalog(&self) -> Result<(), Error> {
+    pub(crate) async fn refresh(&self, client: &Client) -> Result<(), Error> {
         let (mut resources, mut token) = (Vec::new(), String::new());
         loop {
-            let mut page = Box::pin(self.client.list_resources(1_000, &token)).await?;
+            let mut page = Box::pin(client.list_resources(1_000, &token)).await?;
             resources.append(&mut page.resources);
             token = page.next_page_token;
             if token.is_empty() {
                 break;
             }
         }
-        if self.catalog.set_resources(resources) {
-            self.cache.reconcile_due.notify_one();
+        if self.set_resources(resources) {
+            self.reconcile_due.notify_one();
         }
         Ok(())
-    }
-
-    /// Names the containers that escape a quota on CPU or memory, in the words of a `ResourceQuota`.
-    pub(crate) async fn missing_requests(
-        &self,
-        client: &Client,
-        scope: &str,
-        object: &Object,
-    ) -> Result<Option<String>, Error> {
-        let mut missing = Vec::new();
-        for (name, containers) in pod::unspecified(object) {
-            let mut probe = scopes::markers(&Kind::Pod, object);
-            probe.insert(name.to_owned(), Decimal::ONE);
-            let probe = self.catalog.convert(&probe).map_err(Error::Invalid)?;
-            // A remembered quota is confirmed, since no reservation would show that it was deleted.
-            let probe = self.catalog.governed(scope, &probe).unwrap_or(probe);
-            if !self.governed_now(client, scope, probe).await?.is_empty() {
-                missing.push(format!("{name} for: {}", containers.join(",")));
-            }
-        }
-        Ok((!missing.is_empty())
-            .then(|| format!("failed quota: {scope}: must specify {}", missing.join("; "))))
     }
 
     /// The amounts that have a quota at or above the scope, from memory if possible.
@@ -191,7 +167,7 @@ impl Kube {
         scope: &str,
         amounts: Amounts,
     ) -> Result<Amounts, Error> {
-        match self.catalog.governed(scope, &amounts) {
+        match self.governed_from_memory(scope, &amounts) {
             Some(governed) => Ok(governed),
             None => self.governed_now(client, scope, amounts).await,
         }
@@ -206,16 +182,16 @@ impl Kube {
     ) -> Result<Amounts, Error> {
         let mut absent = Vec::new();
         // The quota scopes of other namespaces may select an object any number of times.
-        for lines in lines(scope, &amounts).chunks(MAX_LINES) {
+        for lines in holds::lines(scope, &amounts).chunks(MAX_LINES) {
             absent.append(&mut ungoverned(client, lines.to_vec()).await?);
         }
-        let mut known = self.catalog.known();
+        let mut known = self.known();
         amounts.retain(|resource, _| {
             let is_governed = !absent.contains(resource);
             let quota = if is_governed { Quota::Present } else { Quota::Absent(Instant::now()) };
             let before = known.quotas.insert((scope.to_owned(), resource.clone()), quota);
             if is_governed && matches!(before, Some(Quota::Absent(_))) {
-                self.cache.reconcile_due.notify_one();
+                self.reconcile_due.notify_one();
             }
             is_governed
         });

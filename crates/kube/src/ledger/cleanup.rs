@@ -3,9 +3,8 @@
 use quorate_client::{Client, v1};
 
 use super::holds;
-use crate::accounting::standby;
 use crate::common::error::Error;
-use crate::model::marks::Flavor;
+use crate::model::marks::GangKind;
 
 /// All holds and waiters of a cluster, except those of the incarnation `kept_uid`. Waiters come first, so that
 /// releasing in this order grants none of them.
@@ -15,7 +14,7 @@ pub async fn holds_of_cluster(
     kept_uid: Option<&str>,
 ) -> Result<Vec<v1::Hold>, Error> {
     let mut all = Vec::new();
-    for family in ["kube", Flavor::Jobs.family(), Flavor::Pods.family(), standby::FAMILY] {
+    for family in ["kube", GangKind::Jobs.family(), GangKind::Pods.family(), holds::STANDBY_FAMILY] {
         all.append(&mut holds::list(client, &format!("{family}/{cluster}"), "").await?.holds);
     }
     all.retain(|hold| {

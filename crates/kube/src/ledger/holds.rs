@@ -1,14 +1,14 @@
-//! The holds of objects: how they are named, found and made.
+//! The labels and the amounts of holds, and the plain calls that make and list them.
 
 use quorate_client::v1::batch_command::Command;
 use quorate_client::{Client, ClientError, v1};
 
-use super::plan::{self, Desired};
-use crate::Kube;
+use super::plan;
 use crate::common::error::Error;
-use crate::model::object::{Reference, Texts};
 use crate::model::usage::{self, Amounts};
 
+/// The start of the consumer of standbys.
+pub(crate) const STANDBY_FAMILY: &str = "kube-standby";
 pub(crate) const CLUSTER_UID: &str = "cluster-uid";
 /// The label of a hold for growth: a checksum of what the object took before.
 pub(crate) const BASE: &str = "base";
@@ -113,121 +113,4 @@ pub(crate) fn resizing(hold: &v1::Hold, kept: &Amounts) -> Command {
         amount: kept.get(&line.resource).copied().unwrap_or_default().normalize().to_string(),
     });
     Command::Resize(v1::ResizeRequest { hold_id, lines: lines.collect(), if_unchanged, ..Default::default() })
-}
-
-impl Kube {
-    /// The consumer of another family of this cluster's holds, such as `kube-jobs`.
-    pub(crate) fn consumer(&self, family: &str) -> String {
-        format!(
-            "{family}/{}",
-            self.settings.consumer.strip_prefix("kube/").unwrap_or(&self.settings.consumer)
-        )
-    }
-
-    /// The key of the hold that admitted the object's creation. Its other holds have a suffix.
-    pub(crate) fn key(&self, object: &Reference) -> String {
-        format!("{}/{}", self.settings.consumer, object.uid)
-    }
-
-    pub(crate) fn owner_labels(&self) -> Texts {
-        self.cluster_uid.get().map(|uid| (CLUSTER_UID.to_owned(), uid.clone())).into_iter().collect()
-    }
-
-    pub(crate) fn reservation(&self, object: &Reference, desired: &Desired) -> v1::ReserveRequest {
-        let mut labels = object.labels();
-        labels.extend(self.owner_labels());
-        let consumer = self.settings.consumer.clone();
-        v1::ReserveRequest {
-            lines: lines(&desired.scope, &desired.amounts),
-            defer_cost: desired.defer_cost,
-            key: self.key(object),
-            job: object.job(),
-            consumer,
-            labels,
-            ..Default::default()
-        }
-    }
-
-    /// The object of a hold, unless another cluster made it.
-    pub(crate) fn owner(&self, hold: &v1::Hold) -> Option<Reference> {
-        Reference::of_hold(hold).filter(|_| self.is_own(hold))
-    }
-
-    pub(crate) fn is_own(&self, hold: &v1::Hold) -> bool {
-        hold.labels.get(CLUSTER_UID).is_none_or(|uid| Some(uid) == self.cluster_uid.get())
-    }
-
-    /// The live holds of an object, oldest first.
-    pub(crate) async fn holds_of(
-        &self,
-        client: &Client,
-        object: &Reference,
-    ) -> Result<v1::ListHoldsResponse, Error> {
-        self.list_holds(client, &object.job(), |hold| self.owner(hold).as_ref() == Some(object)).await
-    }
-
-    /// The ledger's revision and epoch, by a read that finds nothing.
-    pub(crate) async fn position(&self) -> Result<(u64, Option<u64>), Error> {
-        let found = self.list_holds(&self.client, "namespaces/kube-system", |_| false).await?;
-        Ok((found.revision, Some(found.epoch_id).filter(|id| *id > 0)))
-    }
-
-    /// All pages of this consumer's holds for a job; "" is any.
-    pub(crate) async fn list_holds(
-        &self,
-        client: &Client,
-        job: &str,
-        is_wanted: impl Fn(&v1::Hold) -> bool,
-    ) -> Result<v1::ListHoldsResponse, Error> {
-        let mut all = v1::ListHoldsResponse::default();
-        loop {
-            let request = v1::ListHoldsRequest {
-                job: job.to_owned(),
-                consumer: self.settings.consumer.clone(),
-                page_size: 1_000,
-                page_token: all.next_page_token,
-                ..Default::default()
-            };
-            let mut page = Box::pin(client.list_holds(request)).await?;
-            page.holds.iter().for_each(|hold| self.renewals.note(hold));
-            page.holds.retain(&is_wanted);
-            all.holds.append(&mut page.holds);
-            all = v1::ListHoldsResponse { holds: all.holds, ..page };
-            if all.next_page_token.is_empty() {
-                return Ok(all);
-            }
-        }
-    }
-
-    /// Whether a reservation would be granted at once if these holds were released.
-    pub(crate) async fn fits_without(
-        &self,
-        hold_ids: Vec<u64>,
-        request: &v1::ReserveRequest,
-    ) -> Result<bool, Error> {
-        let releases = hold_ids
-            .into_iter()
-            .map(|hold_id| Command::Release(v1::ReleaseRequest { hold_id, ..Default::default() }));
-        let reserve = Command::Reserve(v1::ReserveRequest { key: String::new(), ..request.clone() });
-        let commands =
-            releases.chain([reserve]).map(|it| v1::BatchCommand { command: Some(it), tag: 0 }).collect();
-        let swap = v1::BatchRequest { atomic: true, validate_only: true, commands, ..Default::default() };
-        let id = Box::pin(self.client.new_request_id()).await?;
-        Ok(Box::pin(self.client.batch(id, swap)).await?.results.iter().all(|it| it.code == 0))
-    }
-
-    pub(crate) async fn send(&self, command: Command) -> Result<(), Error> {
-        self.batch(vec![command]).await?.into_iter().try_for_each(|part| outcome(part).map(drop))
-    }
-
-    pub(crate) async fn batch(&self, commands: Vec<Command>) -> Result<Vec<v1::BatchResult>, Error> {
-        if commands.is_empty() {
-            return Ok(Vec::new());
-        }
-        let wrap = |command| v1::BatchCommand { command: Some(command), ..Default::default() };
-        let request =
-            v1::BatchRequest { commands: commands.into_iter().map(wrap).collect(), ..Default::default() };
-        let id = Box::pin(self.client.new_request_id()).await?;
-        Ok(Box::pin(self.client.batch(id, request)).await?.results)
-    }
 }

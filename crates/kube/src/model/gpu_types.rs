@@ -4,8 +4,9 @@ use std::collections::BTreeMap;
 
 use rust_decimal::Decimal;
 
+use super::kind::Kind;
 use super::object::{Object, Texts};
-use super::usage::{Amounts, scopes};
+use super::usage::{Amounts, Usage, scopes};
 
 #[derive(Clone, Default)]
 pub(crate) struct GpuTypes(BTreeMap<String, Texts>);
@@ -18,6 +19,10 @@ pub(crate) fn gpus(usage: &Amounts) -> Decimal {
 impl GpuTypes {
     pub(crate) fn new(types: BTreeMap<String, Texts>) -> Self {
         Self(types)
+    }
+
+    pub(crate) fn is_empty(&self) -> bool {
+        self.0.is_empty()
     }
 
     pub(crate) fn names(&self) -> Vec<String> {
@@ -50,6 +55,10 @@ impl GpuTypes {
         !gpus(usage).is_zero()
             && self.convert(usage).is_empty()
             && self.0.keys().any(|name| self.allows(usage, name))
+    }
+
+    pub(crate) fn is_open_for(&self, pod: &Object) -> bool {
+        self.is_open(&Usage::of(&Kind::Pod, pod).amounts)
     }
 
     /// Whether a pod's node selector does not contradict a type.

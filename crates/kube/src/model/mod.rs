@@ -1,4 +1,9 @@
+//! Kubernetes objects as plain data: the fields that are read, the amounts that an object takes, and the workload and
+//! the gang of a pod. Nothing here calls the API server or the ledger.
+
+pub(crate) mod footprint;
 pub(crate) mod gpu_types;
+pub(crate) mod group;
 pub(crate) mod kind;
 pub(crate) mod marks;
 pub(crate) mod node_filter;

@@ -2,8 +2,8 @@
 
 use serde_json::Value;
 
+use super::gpu_types::GpuTypes;
 use super::object::Object;
-use crate::Kube;
 
 /// Each term costs requests, and a tenant writes them. A pod beyond these bounds is taken to accept any node.
 const MAX_TERMS: usize = 8;
@@ -18,7 +18,7 @@ pub(crate) struct Term {
 
 /// A node has to match one of the terms.
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub(crate) struct Eligible(pub Vec<Term>);
+pub(crate) struct NodeFilter(pub Vec<Term>);
 
 fn items(list: &Value) -> impl Iterator<Item = &Value> {
     list.as_array().into_iter().flatten()
@@ -41,11 +41,11 @@ fn requirement(stated: &Value, is_field: bool) -> Option<String> {
     })
 }
 
-impl Eligible {
-    pub(crate) fn of(kube: &Kube, pod: &Object) -> Self {
+impl NodeFilter {
+    pub(crate) fn of(gpu_types: &GpuTypes, pod: &Object) -> Self {
         let (spec, mut common) = (&pod.spec, Term::default());
         // The template of a Job may still have the type of an earlier grant.
-        let own = spec.node_selector.iter().filter(|(key, _)| kube.gpu_types.keys().all(|it| it != *key));
+        let own = spec.node_selector.iter().filter(|(key, _)| gpu_types.keys().all(|it| it != *key));
         common.labels.extend(own.map(|(key, value)| format!("{key}={value}")));
         common
             .fields

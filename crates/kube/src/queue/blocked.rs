@@ -7,9 +7,10 @@ use std::time::Duration;
 use tokio::time::{Instant, sleep};
 
 use super::demand::PodSet;
+use super::gang::Gang;
 use super::holds::error_text;
-use super::{Gang, Gangs, RECHECK, RESYNC};
-use crate::Kube;
+use super::{Queue, RECHECK, RESYNC};
+use crate::api::cache::Cache;
 use crate::common::error::Error;
 use crate::model::object::Reference;
 
@@ -20,7 +21,7 @@ pub(super) const BLOCKED_RESYNC: Duration = Duration::from_secs(600);
 type Answers = BTreeMap<Reference, BTreeMap<PodSet, String>>;
 
 #[derive(Default)]
-pub(super) struct Blocked(Mutex<Answers>);
+pub(crate) struct Blocked(Mutex<Answers>);
 
 impl Blocked {
     fn answers(&self) -> MutexGuard<'_, Answers> {
@@ -30,46 +31,45 @@ impl Blocked {
     pub(super) fn forget(&self, id: &Reference) {
         self.answers().remove(id);
     }
-}
 
-/// Without figures, which change with every grant in the pool.
-fn gist(error: &Error) -> String {
-    error_text(error).replace(|it: char| it.is_ascii_digit() || it == '.', "")
-}
-
-impl Gang<'_> {
     /// Turns a lasting failure into its text, and notes the pod set as blocked.
     pub(super) fn or_blocked<T>(
         &self,
+        id: &Reference,
         pod_set: &PodSet,
         outcome: Result<T, Error>,
     ) -> Result<Result<T, String>, Error> {
         match outcome {
             Err(error) if !error.is_transient() => {
-                self.note_blocked(pod_set, &error);
+                self.note(id, pod_set, &error);
                 Ok(Err(error_text(&error)))
             }
             outcome => outcome.map(Ok),
         }
     }
 
-    pub(super) fn note_blocked(&self, pod_set: &PodSet, error: &Error) {
-        self.gangs.blocked.answers().entry(self.id.clone()).or_default().insert(pod_set.clone(), gist(error));
+    pub(super) fn note(&self, id: &Reference, pod_set: &PodSet, error: &Error) {
+        self.answers().entry(id.clone()).or_default().insert(pod_set.clone(), without_figures(error));
     }
 }
 
+/// Figures change with every grant in the pool.
+fn without_figures(error: &Error) -> String {
+    error_text(error).replace(|it: char| it.is_ascii_digit() || it == '.', "")
+}
+
 /// Wakes the gangs whose answer has changed, and never ends.
-pub(super) async fn recheck(kube: &Kube, gangs: &Gangs) {
+pub(super) async fn recheck(queue: &Queue, cache: &Cache) {
     // By pod set: the ledger's position, the time and the answer.
     let mut checked = BTreeMap::<PodSet, (_, Instant, Option<String>)>::new();
     loop {
         sleep(RECHECK).await;
-        let blocked = gangs.blocked.answers().clone();
+        let blocked = queue.blocked.answers().clone();
         if blocked.is_empty() {
             continue;
         }
         // The poll of the holds reports an outage.
-        let Ok(position) = kube.position().await else { continue };
+        let Ok(position) = queue.ledger.position().await else { continue };
         // A booking opens, and a period turns, without an event.
         checked.retain(|pod_set, (then, at, _)| {
             *then == position && at.elapsed() < RESYNC && pod_set.terms.booking_id == 0
@@ -77,14 +77,16 @@ pub(super) async fn recheck(kube: &Kube, gangs: &Gangs) {
         for (id, answers) in blocked {
             for (pod_set, answer) in answers {
                 if !checked.contains_key(&pod_set) {
-                    let checking = async { gangs.gang(kube, &id).check(&pod_set.demand(kube).await?).await };
-                    let new = Box::pin(checking).await.err().as_ref().map(gist);
+                    let checking = async {
+                        Gang::new(queue, &id).requests.check(&queue.resolver.demand(&pod_set).await?).await
+                    };
+                    let new = Box::pin(checking).await.err().as_ref().map(without_figures);
                     checked.insert(pod_set.clone(), (position, Instant::now(), new));
                 }
                 if checked[&pod_set].2 != Some(answer)
-                    || kube.cache.scope(&id.namespace).flatten() != pod_set.scope
+                    || cache.scope(&id.namespace).flatten() != pod_set.scope
                 {
-                    gangs.queue.wake(id.clone());
+                    queue.work.wake(id.clone());
                 }
             }
         }

@@ -1,6 +1,6 @@
 //! The pods that the watch has lately seen end. Lists leave them out, and a short-lived pod may be in no list at all.
 
-use crate::common::recent::Recent;
+use crate::common::recent::RecentMap;
 use crate::model::object::Object;
 
 #[derive(Clone, Copy)]
@@ -11,7 +11,7 @@ pub(super) struct Ending {
 
 /// The slot of a pod that is forgotten too early is freed at its deadline.
 #[derive(Default)]
-pub(super) struct EndedPods(Recent<Ending>);
+pub(crate) struct EndedPods(RecentMap<Ending>);
 
 impl EndedPods {
     pub(super) fn insert(&self, pod: &Object) {

@@ -5,9 +5,15 @@ use std::time::Duration;
 use quorate_client::{ClientError, v1};
 use quorate_describe as describe;
 
-use super::{Gang, RECHECK};
+use super::restore::Restore;
+use super::work_queue::GangWorkQueue;
+use super::{Actions, RECHECK};
 use crate::common::error::Error;
+use crate::ledger::catalog::Catalog;
+use crate::ledger::client::Ledger;
 use crate::ledger::holds::{self, amounts, is_waiting};
+use crate::model::marks::GangKind;
+use crate::model::object::Reference;
 use crate::model::usage::{Amounts, growth};
 
 /// Waiters behind this position are explained equally often.
@@ -63,9 +69,20 @@ fn reasons(rejection: &v1::Rejection) -> String {
     describe::reasons(rejection).join("\n").replace("  ", " ")
 }
 
-impl Gang<'_> {
+#[derive(Clone, Copy)]
+pub(super) struct Holds<'a> {
+    pub id: &'a Reference,
+    pub kind: GangKind,
+    pub ledger: &'a Ledger,
+    pub catalog: &'a Catalog,
+    pub work: &'a GangWorkQueue,
+    pub restore: &'a Restore,
+    pub actions: &'a Actions,
+}
+
+impl Holds<'_> {
     fn consumer(&self) -> String {
-        self.kube.consumer(self.gangs.flavor.family())
+        self.ledger.consumer_of(self.kind.family())
     }
 
     fn key(&self) -> String {
@@ -86,18 +103,17 @@ impl Gang<'_> {
     }
 
     pub(super) async fn has_scope(&self, path: &str) -> Result<bool, Error> {
-        match Box::pin(self.kube.client.get_scope(path)).await.map_err(Error::from) {
+        match Box::pin(self.ledger.client.get_scope(path)).await.map_err(Error::from) {
             Err(error) if error.is_transient() => Err(error),
             found => Ok(found.is_ok()),
         }
     }
 
-    pub(super) async fn holds(&self) -> Result<v1::ListHoldsResponse, Error> {
-        let mut listed = holds::list(&self.kube.client, &self.consumer(), &self.id.job()).await?;
-        listed.holds.retain(|hold| self.kube.owner(hold).as_ref() == Some(self.id));
-        self.gangs.queue.note_seen(self.id, &listed.holds);
-        if self.kube.restore.may_have_stale_waiters(listed.epoch_id) && listed.holds.iter().any(is_preempted)
-        {
+    pub(super) async fn list(&self) -> Result<v1::ListHoldsResponse, Error> {
+        let mut listed = holds::list(&self.ledger.client, &self.consumer(), &self.id.job()).await?;
+        listed.holds.retain(|hold| self.ledger.owner(hold).as_ref() == Some(self.id));
+        self.work.note_seen(self.id, &listed.holds);
+        if self.restore.may_have_stale_waiters(listed.epoch_id) && listed.holds.iter().any(is_preempted) {
             return Err(Error::Later("its notice may be of a waiter from before a restore"));
         }
         Ok(listed)
@@ -108,7 +124,7 @@ impl Gang<'_> {
         v1::ReserveRequest {
             lines: holds::lines(scope, amounts),
             job: self.id.job(),
-            labels: self.id.labels().into_iter().chain(self.kube.owner_labels()).collect(),
+            labels: self.id.labels().into_iter().chain(self.ledger.owner_labels()).collect(),
             consumer: self.consumer(),
             commit: true,
             defer_cost: true,
@@ -119,11 +135,11 @@ impl Gang<'_> {
     /// `None` if the waiter has left the queue.
     pub(super) async fn explain(&self, hold_id: u64) -> Result<Option<Explanation>, Error> {
         let request = v1::ExplainWaiterRequest { hold_id, ..Default::default() };
-        let response = match Box::pin(self.kube.client.explain_waiter(request)).await {
+        let response = match Box::pin(self.ledger.client.explain_waiter(request)).await {
             Ok(response) => response,
             Err(error) => {
                 let waits =
-                    self.holds().await?.holds.iter().any(|hold| hold.hold_id == hold_id && is_waiting(hold));
+                    self.list().await?.holds.iter().any(|hold| hold.hold_id == hold_id && is_waiting(hold));
                 return if waits { Err(error.into()) } else { Ok(None) };
             }
         };
@@ -153,7 +169,7 @@ impl Gang<'_> {
                 continue;
             }
             if is_waiting(hold) {
-                self.kube.restore.note_stale_waiter();
+                self.restore.note_stale_waiter();
                 self.resize(hold, &Amounts::new(), "release").await?;
             } else {
                 self.trim(hold, &uncovered).await?;
@@ -161,7 +177,7 @@ impl Gang<'_> {
             }
         }
         let Some(scope) = scope else { return Ok(()) };
-        let missing = self.kube.governed(&self.kube.client, scope, uncovered).await?;
+        let missing = self.catalog.governed(&self.ledger.client, scope, uncovered).await?;
         if missing.is_empty() { Ok(()) } else { self.force(listed, scope, &missing).await }
     }
 
@@ -195,22 +211,22 @@ impl Gang<'_> {
             })),
             ..self.reservation(scope, amounts)
         };
-        self.changed("force", Box::pin(holds::reserve(&self.kube.client, request)).await.err())
+        self.changed("force", Box::pin(holds::reserve(&self.ledger.client, request)).await.err())
     }
 
     /// Sets a hold to `kept`, or releases it if nothing is kept.
     pub(super) async fn resize(&self, hold: &v1::Hold, kept: &Amounts, action: &str) -> Result<(), Error> {
         let action = if kept.is_empty() { "release" } else { action };
-        self.changed(action, self.kube.send(holds::resizing(hold, kept)).await.err())
+        self.changed(action, self.ledger.send(holds::resizing(hold, kept)).await.err())
     }
 
     pub(super) async fn start_cost(&self, hold: &v1::Hold) -> Result<(), Error> {
         if !hold.defer_cost || is_waiting(hold) {
             return Ok(());
         }
-        let id = Box::pin(self.kube.client.new_request_id()).await?;
+        let id = Box::pin(self.ledger.client.new_request_id()).await?;
         let request = v1::StartCostRequest { hold_id: hold.hold_id, ..Default::default() };
-        match Box::pin(self.kube.client.start_cost(id, request)).await.map_err(Error::from) {
+        match Box::pin(self.ledger.client.start_cost(id, request)).await.map_err(Error::from) {
             Err(error) if !error.is_lost_race() => Err(error),
             _ => Ok(()),
         }
@@ -218,7 +234,7 @@ impl Gang<'_> {
 
     pub(super) fn changed(&self, action: &str, error: Option<Error>) -> Result<(), Error> {
         match error {
-            None => self.count(action),
+            None => self.actions.count(action),
             Some(error) if error.is_lost_race() => {}
             Some(error) => return Err(error),
         }

@@ -1,46 +1,61 @@
 //! Workloads that wait in the ledger's queue. A *gang* is the pods that carry the same marks: those of a Job, of a
-//! group, or of one owner.
+//! group, or of one owner. The queue knows nothing of the holds of single objects.
 //!
 //! Tenants can edit Jobs and pods, so only a gang's record admits a pod. The record never promises more than the ledger
 //! holds: it opens after the grant, and shrinks or closes before the hold does.
 //!
 //! | file | subject |
 //! |---|---|
-//! | `jobs`, `pods` | Jobs, which wait suspended; pods, which wait behind a scheduling gate |
-//! | `terms`, `member` | the labels and annotations of users; the marks of a gang's pods |
-//! | `lease`, `ended` | the storage of records; pods that have left |
-//! | `api`, `ledger` | calls to the API server; calls to the ledger |
-//! | `demand`, `blocked` | a gang's request; gangs that cannot enter the queue |
-//! | `admission`, `watch` | both webhooks; when a gang is examined |
+//! | `runner`, `work_queue` | when a gang takes its next step |
+//! | `jobs`, `pods` | the steps of Jobs, which wait suspended, and of pods, which wait behind a scheduling gate |
+//! | `guard`, `priority_class` | the checks that admission makes of queued pods; the class of preemptible ones |
+//! | `gang` | the handles through which a step reaches one gang |
+//! | `objects`, `lease` | a gang's objects on the API server; its record |
+//! | `holds`, `requests` | a gang's holds; its reservations |
+//! | `terms`, `demand` | a workload's priority, booking and GPU types; the amounts that its pods ask for |
+//! | `blocked`, `ended` | gangs that cannot enter the queue; pods that have left |
+//! | `restore` | the stale waiters of a restored ledger |
 
-mod admission;
 mod blocked;
-mod demand;
+pub(crate) mod demand;
 mod ended;
+mod gang;
+pub(crate) mod guard;
 mod holds;
-mod jobs;
+pub(crate) mod jobs;
 mod lease;
 mod objects;
-mod pods;
+pub(crate) mod pods;
+mod priority_class;
+mod requests;
 pub(crate) mod restore;
-mod runner;
+pub(crate) mod runner;
 mod terms;
+pub(crate) mod work_queue;
 
-use std::sync::atomic::{AtomicBool, AtomicUsize};
+use std::sync::Arc;
+use std::sync::atomic::AtomicBool;
 use std::time::Duration;
 
 use prometheus::{IntCounterVec, Opts, Registry};
 use quorate_base::clock::{Clock as _, SystemClock};
+use serde_json::Value;
 
-pub(crate) use self::admission::{admit_pod, mutate};
-pub(crate) use self::objects::check_setup;
-use crate::Kube;
-use crate::model::marks::Flavor;
-use crate::model::object::Reference;
-
-pub(crate) use self::pods::{GroupSize, group_of, waiting_gang};
-pub(crate) use self::runner::run;
-pub(crate) use self::terms::{QUEUE, booking, opts_in, warnings};
+use self::blocked::Blocked;
+use self::demand::DemandResolver;
+use self::ended::EndedPods;
+use self::objects::check_access;
+use self::restore::Restore;
+use self::work_queue::GangWorkQueue;
+use crate::accounting::claims::Claims;
+use crate::accounting::standby::Standbys;
+use crate::api::client::Api;
+use crate::common::error::Error;
+use crate::common::metrics::Metrics;
+use crate::ledger::catalog::Catalog;
+use crate::ledger::client::Ledger;
+use crate::model::gpu_types::GpuTypes;
+use crate::model::marks::{EnabledQueues, GangKind};
 
 /// The delay for changes that no watch reports, such as a raised limit or the deadline of a slot.
 const RECHECK: Duration = Duration::from_secs(5);
@@ -55,73 +70,77 @@ const NOT_READY: &str = "its pods did not become ready in time";
 type Next = Option<Duration>;
 const AGAIN: Next = Some(Duration::ZERO);
 
-/// The queue of one flavor.
-pub(crate) struct Gangs {
-    pub flavor: Flavor,
+/// A JSON Patch, and warnings.
+pub(crate) type Mutation = (Option<Value>, Vec<String>);
+
+pub(crate) struct QueueConfig {
     /// The namespace of the records.
-    namespace: String,
-    queue: runner::WorkQueue,
-    ended: ended::EndedPods,
-    blocked: blocked::Blocked,
-    draws: jobs::Draws,
-    /// Whether the last poll found the ledger unreachable.
-    is_outage: AtomicBool,
-    actions: IntCounterVec,
+    pub namespace: String,
+    pub gpu_types: GpuTypes,
+    pub enabled: EnabledQueues,
+    pub ready_timeout_ms: u64,
+    pub admission_ttl_ms: u64,
+    pub fails_open: bool,
 }
 
-impl Gangs {
-    pub(crate) fn new(flavor: Flavor, namespace: String, registry: &Registry) -> Self {
-        let options = match flavor {
-            Flavor::Jobs => Opts::new("quorate_kube_jobs_total", "Changes to queued Jobs and their holds."),
-            Flavor::Pods => {
+impl QueueConfig {
+    /// The deadline of a new grant. Each timeout doubles the next, so a slow start succeeds in the end.
+    fn ready_by_ms(&self, timeouts: u32) -> Option<u64> {
+        let timeout_ms = self.ready_timeout_ms.saturating_mul(2u64.saturating_pow(timeouts));
+        (timeout_ms > 0).then(|| SystemClock.now_ms().saturating_add(timeout_ms))
+    }
+}
+
+/// The queue of one kind of gang.
+pub(crate) struct Queue {
+    pub kind: GangKind,
+    pub config: QueueConfig,
+    pub api: Arc<Api>,
+    pub ledger: Arc<Ledger>,
+    pub catalog: Arc<Catalog>,
+    pub claims: Arc<Claims>,
+    pub standbys: Arc<Standbys>,
+    pub resolver: DemandResolver,
+    pub metrics: Arc<Metrics>,
+    pub actions: Actions,
+    pub work: Arc<GangWorkQueue>,
+    /// Both queues share it.
+    pub restore: Arc<Restore>,
+    pub ended: EndedPods,
+    pub blocked: Blocked,
+    /// Whether the last poll found the ledger unreachable.
+    pub is_outage: AtomicBool,
+}
+
+impl Queue {
+    /// Fails at the start, rather than hold back workloads that nothing could release.
+    pub(crate) async fn check_setup(&self) -> Result<(), Error> {
+        check_access(&self.api, self.kind, &self.config.namespace).await
+    }
+}
+
+/// The metric of a queue's changes.
+pub(crate) struct Actions(IntCounterVec);
+
+impl Actions {
+    pub(crate) fn new(kind: GangKind, registry: &Registry) -> Self {
+        let options = match kind {
+            GangKind::Jobs => Opts::new("quorate_kube_jobs_total", "Changes to queued Jobs and their holds."),
+            GangKind::Pods => {
                 Opts::new("quorate_kube_pods_total", "Changes to queued pods, their owners and their holds.")
             }
         };
         let actions = IntCounterVec::new(options, &["action"]).expect("the metric has a valid name");
         registry.register(Box::new(actions.clone())).expect("the metric is registered once");
-        let own = if flavor == Flavor::Jobs { "grow" } else { "ungate" };
+        let own = if kind == GangKind::Jobs { "grow" } else { "ungate" };
         for action in ["queue", "resume", "suspend", "shrink", "release", "force", own] {
             actions.with_label_values(&[action]).reset();
         }
-        Self {
-            flavor,
-            namespace,
-            queue: runner::WorkQueue::new(),
-            ended: ended::EndedPods::default(),
-            blocked: blocked::Blocked::default(),
-            draws: jobs::Draws::default(),
-            is_outage: AtomicBool::new(false),
-            actions,
-        }
+        Self(actions)
     }
 
-    pub(crate) fn wake(&self, id: Reference) {
-        self.queue.wake(id);
-    }
-
-    fn gang<'a>(&'a self, kube: &'a Kube, id: &'a Reference) -> Gang<'a> {
-        Gang { kube, gangs: self, id, listed_pods: AtomicUsize::new(0) }
-    }
-}
-
-/// A handle on one gang, which may be gone or may never have existed.
-struct Gang<'a> {
-    kube: &'a Kube,
-    gangs: &'a Gangs,
-    id: &'a Reference,
-    /// The cost of a step, for its rate limit.
-    listed_pods: AtomicUsize,
-}
-
-impl Gang<'_> {
     fn count(&self, action: &str) {
-        self.gangs.actions.with_label_values(&[action]).inc();
-    }
-
-    /// The deadline of a new grant. Each timeout doubles the next, so a slow start succeeds in the end.
-    fn ready_by_ms(&self, timeouts: u32) -> Option<u64> {
-        let timeout_ms = self.kube.ready_timeout_ms.saturating_mul(2u64.saturating_pow(timeouts));
-        (timeout_ms > 0).then(|| SystemClock.now_ms().saturating_add(timeout_ms))
+        self.0.with_label_values(&[action]).inc();
     }
 }
 

@@ -1,8 +1,7 @@
 //! A gang's objects and Events on the API server. Every read is fresh, and every change is conditional.
 
-use std::sync::atomic::Ordering;
+use std::sync::atomic::{AtomicUsize, Ordering};
 
-use kube::Api;
 use kube::api::{
     ApiResource, DeleteParams, DynamicObject, GroupVersionKind, ListParams, Patch, PatchParams, PostParams,
     Preconditions,
@@ -11,14 +10,15 @@ use quorate_base::clock::{Clock as _, SystemClock};
 use serde::de::DeserializeOwned;
 use serde_json::{Value, json};
 
-use super::terms::STATUS;
-use super::{Gang, Gangs};
-use crate::Kube;
+use super::ended::EndedPods;
+use super::work_queue::GangWorkQueue;
+use crate::api::client::Api;
 use crate::api::raw::Raw;
 use crate::common::error::Error;
+use crate::common::metrics::Metrics;
 use crate::model::kind::Kind;
-use crate::model::marks::Flavor;
-use crate::model::object::{Metadata, Object};
+use crate::model::marks::{GangKind, STATUS};
+use crate::model::object::{Metadata, Object, Reference};
 
 pub(super) const JOBS: Type = Type { group: "batch", kind: "Job" };
 pub(super) const PODS: Type = Type { group: "", kind: "Pod" };
@@ -38,8 +38,8 @@ impl Type {
         ApiResource::from_gvk(&GroupVersionKind::gvk(self.group, "v1", self.kind))
     }
 
-    pub(super) fn api(&self, kube: &Kube, namespace: &str) -> Api<DynamicObject> {
-        Api::namespaced_with(kube.api.client(), namespace, &self.resource())
+    pub(super) fn api(&self, api: &Api, namespace: &str) -> kube::Api<DynamicObject> {
+        kube::Api::namespaced_with(api.client(), namespace, &self.resource())
     }
 }
 
@@ -58,22 +58,14 @@ impl State {
     }
 }
 
-/// Fails at the start, rather than hold back workloads that nothing could release.
-pub(crate) async fn check_setup(kube: &Kube) -> Result<(), Error> {
-    for gangs in kube.queues() {
-        check_queue(kube, gangs).await?;
-    }
-    Ok(())
-}
-
-async fn check_queue(kube: &Kube, Gangs { flavor, namespace, .. }: &Gangs) -> Result<(), Error> {
-    let (name, workloads) = if *flavor == Flavor::Jobs { ("jobs", JOBS) } else { ("pods", PODS) };
+pub(super) async fn check_access(api: &Api, kind: GangKind, namespace: &str) -> Result<(), Error> {
+    let (name, workloads) = if kind == GangKind::Jobs { ("jobs", JOBS) } else { ("pods", PODS) };
     let invalid = |problem: &str| Err(Error::Invalid(format!("--queue-{name} {namespace}: {problem}")));
-    if kube.api.get(&Kind::Namespace, "", namespace).await?.is_none() {
+    if api.get(&Kind::Namespace, "", namespace).await?.is_none() {
         return invalid("there is no such namespace");
     }
     for of in [LEASES, workloads] {
-        match of.api(kube, namespace).list(&ListParams::default().limit(1)).await {
+        match of.api(api, namespace).list(&ListParams::default().limit(1)).await {
             Ok(_) => {}
             Err(kube::Error::Api(status)) if status.is_forbidden() => {
                 return invalid(&format!("it needs the permissions of {name}-rbac.yaml: {}", status.message));
@@ -106,10 +98,21 @@ pub(super) fn took_effect<T>(written: kube::Result<T>) -> Result<bool, Error> {
     }
 }
 
-impl Gang<'_> {
+pub(super) struct Objects<'a> {
+    pub id: &'a Reference,
+    pub kind: GangKind,
+    pub api: &'a Api,
+    pub ended: &'a EndedPods,
+    pub work: &'a GangWorkQueue,
+    pub metrics: &'a Metrics,
+    /// The cost of a step, for its rate limit.
+    pub listed_pods: AtomicUsize,
+}
+
+impl Objects<'_> {
     /// Unparsed, so that no field that a tenant writes can make an object unreadable.
-    pub(super) fn api(&self, resource: &ApiResource) -> Api<Raw<false>> {
-        Api::namespaced_with(self.kube.api.client(), &self.id.namespace, resource)
+    pub(super) fn api(&self, resource: &ApiResource) -> kube::Api<Raw<false>> {
+        kube::Api::namespaced_with(self.api.client(), &self.id.namespace, resource)
     }
 
     /// The pods that count. One that is past its grace period may stay for ever, on a lost node.
@@ -117,16 +120,16 @@ impl Gang<'_> {
         let pods = self.pods_with("status.phase!=Succeeded,status.phase!=Failed").await?;
         let (past, live): (Vec<_>, _) =
             pods.into_iter().partition(|pod| pod.grace_left().is_some_and(|left| left.is_zero()));
-        past.iter().for_each(|pod| self.gangs.ended.insert(pod));
+        past.iter().for_each(|pod| self.ended.insert(pod));
         if let Some(left) = live.iter().filter_map(Object::grace_left).min() {
-            self.gangs.queue.schedule(self.id.clone(), left);
+            self.work.schedule(self.id.clone(), left);
         }
         Ok(live)
     }
 
     pub(super) async fn pods_with(&self, fields: &str) -> Result<Vec<Object>, Error> {
         let mut options = ListParams::default()
-            .labels(&format!("{}={}", self.gangs.flavor.label(), self.id.uid))
+            .labels(&format!("{}={}", self.kind.label(), self.id.uid))
             .fields(fields)
             .limit(250);
         let mut pods = Vec::new();
@@ -137,9 +140,7 @@ impl Gang<'_> {
             }
             options.continue_token = page.metadata.continue_.filter(|token| !token.is_empty());
             if options.continue_token.is_none() {
-                pods.retain(|pod| {
-                    self.gangs.flavor.gang_of(&self.id.namespace, pod).as_ref() == Some(self.id)
-                });
+                pods.retain(|pod| self.kind.gang_of(&self.id.namespace, pod).as_ref() == Some(self.id));
                 self.listed_pods.fetch_add(pods.len(), Ordering::Relaxed);
                 return Ok(pods);
             }
@@ -148,12 +149,7 @@ impl Gang<'_> {
 
     /// Replicas whose caches disagreed would revoke each other's grants.
     pub(super) async fn scope(&self) -> Result<Option<String>, Error> {
-        Ok(self
-            .kube
-            .api
-            .get(&Kind::Namespace, "", &self.id.namespace)
-            .await?
-            .and_then(|namespace| namespace.scope()))
+        self.api.scope_of(&self.id.namespace).await
     }
 
     /// Deletes rather than evicts: a tenant's disruption budget could refuse an eviction for ever.
@@ -192,9 +188,9 @@ impl Gang<'_> {
             .patch_status(&job.name, &PatchParams::default(), &Patch::Merge(patch))
             .await
         {
-            // An older role lacks the permission, and most Jobs resume without it.
+            // A narrower role may lack the permission, and most Jobs resume without it.
             Err(kube::Error::Api(status)) if status.is_forbidden() => {
-                self.kube.report("clear the start time of a Job", &kube::Error::Api(status).into());
+                self.metrics.report("clear the start time of a Job", &kube::Error::Api(status).into());
                 Ok(false)
             }
             patched => took_effect(patched).map(|_| true),
@@ -226,7 +222,7 @@ impl Gang<'_> {
             "lastTimestamp": now,
             "count": 1,
         }));
-        EVENTS.api(self.kube, &id.namespace).create(&PostParams::default(), &event).await?;
+        EVENTS.api(self.api, &id.namespace).create(&PostParams::default(), &event).await?;
         Ok(())
     }
 }

@@ -1,114 +1,76 @@
-//! The work queue of gangs, and the watches that feed it. They only say which gang to read again.
+//! Runs the steps of gangs. The watches and the poll of the ledger only say which gang to read again.
 
 use std::collections::{BTreeSet, HashSet};
 use std::pin::pin;
+use std::sync::Arc;
 use std::sync::atomic::Ordering;
-use std::sync::{Arc, MutexGuard};
 use std::time::Duration;
 
 use futures_util::{StreamExt as _, stream};
 use kube::api::{DynamicObject, ListParams};
-use kube::runtime::scheduler::{ScheduleRequest, scheduler};
+use kube::runtime::scheduler::scheduler;
 use kube::runtime::watcher::Event;
-use quorate_client::v1;
-use tokio::sync::{Mutex, Semaphore, mpsc};
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep, timeout};
 
-use super::jobs::Job;
+use super::gang::Gang;
+use super::jobs::{Job, step_job};
 use super::objects::{JOBS, LEASES, PODS};
-use super::{Gangs, QUEUE, RECHECK, blocked, lease};
-use crate::Kube;
-use crate::RETRY;
+use super::pods::step_pods;
+use super::work_queue::state_of;
+use super::{Queue, RECHECK, blocked, lease};
+use crate::api::cache::Cache;
+use crate::api::watch::Watches;
+use crate::common::RETRY;
 use crate::common::error::Error;
-use crate::controller::informer::watch;
+use crate::common::flag::Flag;
 use crate::ledger::holds;
-use crate::model::marks::Flavor;
+use crate::model::marks::{GangKind, QUEUE};
 use crate::model::object::{Object, Reference};
 
-const CONCURRENCY: usize = 8;
-/// Lets a burst of events cause one step.
-const DEBOUNCE: Duration = Duration::from_millis(50);
 /// Each step lists the pods, and each pod wakes its gang several times.
 const PAUSE_PER_POD: Duration = Duration::from_millis(15);
 const POLL: Duration = Duration::from_secs(1);
 const STEP_TIMEOUT: Duration = Duration::from_secs(60);
 
-/// A hold's gang, revision, state, end of notice, and whether it is overdue.
-type HoldState = (Reference, u64, i32, u64, bool);
-
-fn state_of(id: Reference, hold: &v1::Hold) -> HoldState {
-    (id, hold.revision, hold.state, hold.notice_ends_at_ms, hold.overdue)
+pub(crate) struct Runner {
+    pub queue: Arc<Queue>,
+    pub watches: Arc<Watches>,
+    pub cache: Arc<Cache>,
+    pub ready: Flag,
+    /// The time between two reports of holds that are not of this cluster.
+    pub report_interval: Duration,
 }
 
-pub(super) struct WorkQueue {
-    /// The holds that steps have seen since the last poll. One may come and go between two polls.
-    seen: std::sync::Mutex<BTreeSet<HoldState>>,
-    permits: Semaphore,
-    sender: mpsc::UnboundedSender<ScheduleRequest<Reference>>,
-    receiver: Mutex<mpsc::UnboundedReceiver<ScheduleRequest<Reference>>>,
-}
-
-impl WorkQueue {
-    pub(super) fn new() -> Self {
-        let (sender, receiver) = mpsc::unbounded_channel();
-        Self {
-            seen: std::sync::Mutex::default(),
-            permits: Semaphore::new(CONCURRENCY),
-            sender,
-            receiver: Mutex::new(receiver),
-        }
-    }
-
-    fn seen(&self) -> MutexGuard<'_, BTreeSet<HoldState>> {
-        self.seen.lock().expect("nothing panics while it holds the states")
-    }
-
-    pub(super) fn note_seen(&self, id: &Reference, holds: &[v1::Hold]) {
-        self.seen().extend(holds.iter().map(|hold| state_of(id.clone(), hold)));
-    }
-
-    pub(super) fn wake(&self, id: Reference) {
-        self.schedule(id, DEBOUNCE);
-    }
-
-    pub(super) fn schedule(&self, id: Reference, delay: Duration) {
-        let request = ScheduleRequest { message: id, run_at: Instant::now() + delay };
-        self.sender.send(request).expect("the queue owns its receiver");
+impl Runner {
+    /// Never ends.
+    pub(crate) async fn run(self: Arc<Self>) {
+        // Until then the ledger may show room that existing objects take.
+        self.ready.wait().await;
+        let (queue, label) = (&self.queue, self.queue.kind.label());
+        let wake = |id: Option<Reference>| id.into_iter().for_each(|id| queue.work.wake(id));
+        let jobs = async {
+            if queue.kind == GangKind::Jobs {
+                self.watches.watch(JOBS.resource(), None, QUEUE, |event| wake(on_job(event))).await;
+            }
+        };
+        let pods = self.watches.watch(PODS.resource(), None, label, |event| wake(on_pod(event, queue)));
+        let records = self.watches.watch(LEASES.resource(), Some(&queue.config.namespace), label, |event| {
+            wake(on_record(event, queue.kind));
+        });
+        tokio::join!(
+            Box::pin(work(queue)),
+            Box::pin(poll_ledger(queue, self.report_interval)),
+            Box::pin(blocked::recheck(queue, &self.cache)),
+            Box::pin(jobs),
+            Box::pin(pods),
+            Box::pin(records)
+        );
     }
 }
 
-/// Never ends.
-pub(crate) async fn run(kube: Arc<Kube>, flavor: Flavor) {
-    // Until then the ledger may show room that existing objects take.
-    kube.until_ready().await;
-    let (gangs, label) = (gangs(&kube, flavor), flavor.label());
-    let wake = |id: Option<Reference>| id.into_iter().for_each(|id| gangs.queue.wake(id));
-    let jobs = async {
-        if flavor == Flavor::Jobs {
-            watch(&kube, JOBS.resource(), None, QUEUE, |event| wake(on_job(event))).await;
-        }
-    };
-    let pods = watch(&kube, PODS.resource(), None, label, |event| wake(on_pod(event, gangs)));
-    let records = watch(&kube, LEASES.resource(), Some(&gangs.namespace), label, |event| {
-        wake(on_record(event, flavor));
-    });
-    tokio::join!(
-        Box::pin(work(&kube, gangs)),
-        Box::pin(poll_ledger(&kube, gangs)),
-        Box::pin(blocked::recheck(&kube, gangs)),
-        Box::pin(jobs),
-        Box::pin(pods),
-        Box::pin(records)
-    );
-}
-
-fn gangs(kube: &Kube, flavor: Flavor) -> &Gangs {
-    kube.queues().find(|gangs| gangs.flavor == flavor).expect("only a queue that is switched on runs")
-}
-
-async fn work(kube: &Arc<Kube>, gangs: &Gangs) {
-    let mut receiver = gangs.queue.receiver.lock().await;
+async fn work(queue: &Arc<Queue>) {
+    let mut receiver = queue.work.receiver.lock().await;
     let mut due = pin!(scheduler(stream::poll_fn(|context| receiver.poll_recv(context))));
     let (mut busy, mut steps) = (HashSet::<Reference>::new(), JoinSet::new());
     loop {
@@ -116,7 +78,7 @@ async fn work(kube: &Arc<Kube>, gangs: &Gangs) {
         tokio::select! {
             Some(id) = ready.next() => {
                 busy.insert(id.clone());
-                steps.spawn(step(Arc::clone(kube), gangs.flavor, id));
+                steps.spawn(step(Arc::clone(queue), id));
             }
             Some(ended) = steps.join_next() => {
                 busy.remove(&ended.expect("no task panics"));
@@ -125,62 +87,64 @@ async fn work(kube: &Arc<Kube>, gangs: &Gangs) {
     }
 }
 
-async fn step(kube: Arc<Kube>, flavor: Flavor, id: Reference) -> Reference {
-    let gangs = gangs(&kube, flavor);
-    let (gang, permit) = (gangs.gang(&kube, &id), gangs.queue.permits.acquire().await);
-    gangs.blocked.forget(&id);
-    let next = match flavor {
-        Flavor::Jobs => timeout(STEP_TIMEOUT, Box::pin(gang.step_job())).await,
-        Flavor::Pods => timeout(STEP_TIMEOUT, Box::pin(gang.step_pods())).await,
+async fn step(queue: Arc<Queue>, id: Reference) -> Reference {
+    let (gang, permit) = (Gang::new(&queue, &id), queue.work.permits.acquire().await);
+    queue.blocked.forget(&id);
+    let next = match queue.kind {
+        GangKind::Jobs => timeout(STEP_TIMEOUT, Box::pin(step_job(&gang))).await,
+        GangKind::Pods => timeout(STEP_TIMEOUT, Box::pin(step_pods(&gang))).await,
     };
     let delay = next.unwrap_or(Err(Error::Later("no answer in time"))).unwrap_or_else(|error| {
-        kube.report(&format!("queue {}", id.job()), &error);
+        queue.metrics.report(&format!("queue {}", id.job()), &error);
         Some(if error.is_transient() { RETRY } else { RECHECK })
     });
     if let Some(delay) = delay {
-        gangs.queue.schedule(id.clone(), delay);
+        queue.work.schedule(id.clone(), delay);
     }
     drop(permit);
     if delay != Some(Duration::ZERO) {
-        let pods = u32::try_from(gang.listed_pods.into_inner()).unwrap_or(u32::MAX);
+        let pods = u32::try_from(gang.objects.listed_pods.into_inner()).unwrap_or(u32::MAX);
         sleep((PAUSE_PER_POD * pods).min(RECHECK)).await;
     }
     id
 }
 
 /// Polls, since a watch of the ledger would need the permission `events`.
-async fn poll_ledger(kube: &Kube, gangs: &Gangs) {
+async fn poll_ledger(queue: &Queue, report_interval: Duration) {
     let (consumer, mut before, mut reported_at) =
-        (kube.consumer(gangs.flavor.family()), BTreeSet::new(), None::<Instant>);
-    let (client, mut epoch) = (kube.client.noting_tries(), Some(0));
+        (queue.ledger.consumer_of(queue.kind.family()), BTreeSet::new(), None::<Instant>);
+    let (client, mut epoch) = (queue.ledger.client.noting_tries(), Some(0));
     loop {
-        let (start, seen) = (Instant::now(), std::mem::take(&mut *gangs.queue.seen()));
+        let (start, seen) = (Instant::now(), queue.work.take_seen());
         let polled = holds::list(&client, &consumer, "").await;
-        gangs.is_outage.store(polled.is_err() && client.met_outage() == Some(true), Ordering::Relaxed);
+        queue.is_outage.store(polled.is_err() && client.met_outage() == Some(true), Ordering::Relaxed);
         match polled {
             Ok(listed) => {
-                let now: BTreeSet<_> =
-                    listed.holds.iter().filter_map(|hold| Some(state_of(kube.owner(hold)?, hold))).collect();
+                let now: BTreeSet<_> = listed
+                    .holds
+                    .iter()
+                    .filter_map(|hold| Some(state_of(queue.ledger.owner(hold)?, hold)))
+                    .collect();
                 if Some(listed.epoch_id) != epoch {
                     before.clear();
                 }
                 let changed = now.symmetric_difference(&before).chain(seen.difference(&now));
-                changed.for_each(|(id, ..)| gangs.queue.wake(id.clone()));
+                changed.for_each(|(id, ..)| queue.work.wake(id.clone()));
                 before = now;
                 // A restore or an outage also loses the changes that no poll has seen.
-                if Some(listed.epoch_id) != epoch && wake_all(kube, gangs).await.is_ok() {
+                if Some(listed.epoch_id) != epoch && wake_all(queue).await.is_ok() {
                     epoch = Some(listed.epoch_id);
                 }
-                if reported_at.is_none_or(|at| at.elapsed() > kube.settings.reconcile_interval) {
-                    kube.report_foreign(
+                if reported_at.is_none_or(|at| at.elapsed() > report_interval) {
+                    queue.ledger.report_foreign(
                         &consumer,
-                        listed.holds.iter().map(|hold| u32::from(kube.owner(hold).is_none())).sum(),
+                        listed.holds.iter().map(|hold| u32::from(queue.ledger.owner(hold).is_none())).sum(),
                     );
                     reported_at = Some(start);
                 }
             }
             Err(error) => {
-                kube.report(&format!("list the holds of {consumer}"), &error);
+                queue.metrics.report(&format!("list the holds of {consumer}"), &error);
                 epoch = None;
             }
         }
@@ -189,13 +153,12 @@ async fn poll_ledger(kube: &Kube, gangs: &Gangs) {
     }
 }
 
-async fn wake_all(kube: &Kube, gangs: &Gangs) -> kube::Result<()> {
-    let records =
-        LEASES.api(kube, &gangs.namespace).list(&ListParams::default().labels(gangs.flavor.label())).await?;
-    records
-        .iter()
-        .filter_map(|record| lease::gang_of(gangs.flavor, record))
-        .for_each(|id| gangs.queue.wake(id));
+async fn wake_all(queue: &Queue) -> kube::Result<()> {
+    let records = LEASES
+        .api(&queue.api, &queue.config.namespace)
+        .list(&ListParams::default().labels(queue.kind.label()))
+        .await?;
+    records.iter().filter_map(|record| lease::gang_of(queue.kind, record)).for_each(|id| queue.work.wake(id));
     Ok(())
 }
 
@@ -207,21 +170,21 @@ fn on_job(event: Event<Job>) -> Option<Reference> {
     }
 }
 
-fn on_pod(event: Event<Object>, gangs: &Gangs) -> Option<Reference> {
+fn on_pod(event: Event<Object>, queue: &Queue) -> Option<Reference> {
     let (Event::InitApply(pod) | Event::Apply(pod) | Event::Delete(pod)) = &event else { return None };
     if pod.has_finished() || matches!(event, Event::Delete(_)) {
-        gangs.ended.insert(pod);
+        queue.ended.insert(pod);
         if matches!(event, Event::InitApply(_)) {
             return None;
         }
     }
-    gangs.flavor.gang_of(&pod.metadata.namespace, pod)
+    queue.kind.gang_of(&pod.metadata.namespace, pod)
 }
 
 /// Ignores updates, or a rejected reservation would trigger its own retry.
-fn on_record(event: Event<DynamicObject>, flavor: Flavor) -> Option<Reference> {
+fn on_record(event: Event<DynamicObject>, kind: GangKind) -> Option<Reference> {
     match event {
-        Event::InitApply(lease) | Event::Delete(lease) => lease::gang_of(flavor, &lease),
+        Event::InitApply(lease) | Event::Delete(lease) => lease::gang_of(kind, &lease),
         Event::Apply(_) | Event::Init | Event::InitDone => None,
     }
 }

@@ -1,10 +1,7 @@
 use quorate_base::values::kubernetes::quantity;
-use quorate_client::v1;
 use serde_json::{Value, json};
 
 use super::{Amounts, Usage, growth};
-use crate::common::settings::ConfigFile;
-use crate::ledger::catalog::Catalog;
 use crate::model::kind::Kind;
 use crate::model::object::Object;
 
@@ -105,45 +102,6 @@ fn growth_is_not_offset_by_what_shrinks() {
     assert_eq!(growth(&amounts("a=1 b=5 c=1"), &amounts("a=3 b=1 c=1 d=1")), amounts("a=2 d=1"));
 }
 
-fn catalog(config: &str, resources: &[(&str, &str, u32)]) -> Catalog {
-    let catalog = Catalog::new(ConfigFile::parse(config).unwrap().resources);
-    let resources = resources.iter().map(|&(name, unit, decimals)| v1::Resource {
-        name: name.to_owned(),
-        unit: unit.to_owned(),
-        decimals,
-        kind: v1::ResourceKind::Capacity.into(),
-    });
-    catalog.set_resources(resources.collect());
-    catalog
-}
-
-#[test]
-fn amounts_are_converted_and_rounded_up() {
-    let catalog = catalog("", &[("memory_gb", "GB", 3), ("bandwidth_mbps", "Mbit/s", 3)]);
-    let usage = amounts(
-        "pods=1 requests.memory=3Gi kubernetes.io/ingress-bandwidth=1G kubernetes.io/egress-bandwidth=500k",
-    );
-    assert_eq!(catalog.convert(&usage), Ok(amounts("memory_gb=3.222 bandwidth_mbps=1000.5")));
-}
-
-#[test]
-fn the_configuration_comes_before_the_kubernetes_name_and_that_before_the_built_in_one() {
-    let resources = [("concurrent_gpus", "GPU", 0), ("nvidia.com/gpu", "GPU", 0)];
-    let with =
-        |config: &str| catalog(config, &resources).convert(&amounts("requests.nvidia.com/gpu=2")).unwrap();
-    assert_eq!(with(""), amounts("nvidia.com/gpu=2"));
-    assert_eq!(with("resources.'requests.nvidia.com/gpu' = 'concurrent_gpus'"), amounts("concurrent_gpus=2"));
-    assert_eq!(with("resources.'requests.nvidia.com/gpu' = ''"), amounts(""));
-}
-
-#[test]
-fn a_mapping_that_cannot_work_is_refused() {
-    let problem = |config: &str| catalog(config, &[("vcpus", "vCPU", 3)]).check_overrides().unwrap_err();
-    assert!(problem("resources.pods = 'instance'").contains("no capacity"));
-    assert!(problem("resources.'requests.memory' = 'vcpus'").contains("whose unit is vCPU"));
-    assert!(ConfigFile::parse("resources.cpu = 'vcpus'").is_err());
-}
-
 #[test]
 fn the_annotation_of_a_namespace_wins_over_its_label() {
     let mut namespace = json!({ "metadata": { "labels": { "quorate.io/scope": "acme.ml" } } });
@@ -168,14 +126,6 @@ fn a_device_request_of_v1beta1_is_counted() {
         usage(Kind::ResourceClaim, json!({ "spec": { "devices": { "requests": [request] } } })),
         amounts("count/resourceclaims.resource.k8s.io=1 gpu.deviceclass.resource.k8s.io/devices=2")
     );
-}
-
-#[test]
-fn a_scoped_name_can_be_mapped() {
-    let catalog = catalog("resources.'requests.cpu@PriorityClass/high' = 'urgent'", &[("urgent", "vCPU", 3)]);
-    assert_eq!(catalog.check_overrides(), Ok(()));
-    assert_eq!(catalog.convert(&amounts("requests.cpu=2 @PriorityClass/high=1")), Ok(amounts("urgent=2")));
-    assert_eq!(catalog.convert(&amounts("requests.cpu=2 @PriorityClass/higher=1")), Ok(amounts("")));
 }
 
 #[test]

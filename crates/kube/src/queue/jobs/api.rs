@@ -3,35 +3,38 @@
 use serde_json::{Map, Value, json};
 
 use super::Job;
-use super::record::{Grant, Record};
+use super::record::Grant;
 use crate::common::error::Error;
-use crate::model::marks::{JOB_NAME, JOB_UID};
-use crate::queue::Gang;
-use crate::queue::objects::{JOBS, State, found, parse};
-use crate::queue::terms::{GPU_TYPES, STATUS, SUSPENDED};
+use crate::model::marks::{GPU_TYPES, JOB_NAME, JOB_UID, STATUS, SUSPENDED};
+use crate::model::object::Reference;
+use crate::queue::objects::{JOBS, Objects, State, found, parse};
+use crate::queue::{Actions, QueueConfig};
 
-impl Gang<'_> {
-    pub(super) async fn record(&self) -> Result<Option<Record>, Error> {
-        self.load().await
-    }
+pub(super) struct JobApi<'a> {
+    pub id: &'a Reference,
+    pub objects: &'a Objects<'a>,
+    pub config: &'a QueueConfig,
+    pub actions: &'a Actions,
+}
 
+impl JobApi<'_> {
     async fn patch_job(&self, job: &Job, patch: Value) -> Result<bool, Error> {
-        self.patch(&JOBS.resource(), &job.metadata, patch).await
+        self.objects.patch(&JOBS.resource(), &job.metadata, patch).await
     }
 
     /// Makes the next change that a suspended Job needs before it resumes, and returns whether there was one.
     pub(super) async fn prepare(&self, job: &Job, grant: &Grant) -> Result<bool, Error> {
-        if !job.has_mutable_template() && self.clear_start_time(&job.metadata).await? {
+        if !job.has_mutable_template() && self.objects.clear_start_time(&job.metadata).await? {
             return Ok(true);
         }
-        let (types, present) = (&self.kube.gpu_types, &job.spec.template.spec.node_selector);
+        let (types, present) = (&self.config.gpu_types, &job.spec.template.spec.node_selector);
         let wanted = types.selector(grant.gpu_type.as_ref());
         if wanted.is_empty() || types.keys().all(|key| present.get(key) == wanted.get(key)) {
             return Ok(false);
         }
         let selector: Map<_, _> = types.keys().map(|key| (key.clone(), json!(wanted.get(key)))).collect();
         // The annotation tells the next attempt that this selector is not the owner's choice.
-        let choices = job.terms(self.kube).map_err(Error::Invalid)?.gpu_types;
+        let choices = job.terms(self.config).map_err(Error::Invalid)?.gpu_types;
         let choices = if choices.is_empty() { types.names() } else { choices }.join(",");
         let spec = json!({ "template": { "spec": { "nodeSelector": selector } } });
         self.patch_job(job, json!({ "metadata": { "annotations": { GPU_TYPES: choices } }, "spec": spec }))
@@ -39,8 +42,8 @@ impl Gang<'_> {
             .map(|_| true)
     }
 
-    pub(super) async fn job(&self) -> Result<Option<Box<Job>>, Error> {
-        let job = found(self.api(&JOBS.resource()).get(&self.id.name).await)?;
+    pub(super) async fn get(&self) -> Result<Option<Box<Job>>, Error> {
+        let job = found(self.objects.api(&JOBS.resource()).get(&self.id.name).await)?;
         Ok(job.as_ref().map(parse::<Box<Job>>).transpose()?.filter(|job| job.metadata.uid == self.id.uid))
     }
 
@@ -65,9 +68,9 @@ impl Gang<'_> {
             return Ok(());
         }
         if job.spec.suspend != suspend {
-            self.count(if suspend { "suspend" } else { "resume" });
+            self.actions.count(if suspend { "suspend" } else { "resume" });
         }
-        self.publish(&JOBS, &job.metadata, state, detail).await
+        self.objects.publish(&JOBS, &job.metadata, state, detail).await
     }
 
     pub(super) async fn clear_state(&self, job: &Job) -> Result<(), Error> {

@@ -7,12 +7,12 @@ use quorate_base::clock::{Clock as _, SystemClock};
 use tokio::sync::oneshot;
 use tokio::time::{Instant, sleep_until};
 
-use super::record::{Grant, Record};
+use super::record::{Grant, Record, Slots};
 use crate::common::error::Error;
-use crate::model::marks;
 use crate::model::object::{Object, Reference};
 use crate::model::usage::{self, Amounts, growth};
-use crate::queue::Gang;
+use crate::queue::demand::share;
+use crate::queue::gang::Gang;
 
 /// The record grows with its members, so a large gang writes it less often.
 const LINGER_PER_MEMBER: Duration = Duration::from_millis(4);
@@ -46,114 +46,121 @@ struct Draw {
 
 type Denial = Option<String>;
 
-impl Gang<'_> {
+impl Draws {
     /// Takes a slot, or returns the reason for a denial.
-    pub(in crate::queue) async fn draw(&self, pod: &Object, is_dry_run: bool) -> Result<Denial, Error> {
-        // Until then the catalog may be empty, and every pod would fit.
-        self.kube.until_ready().await;
+    pub(in crate::queue) async fn draw(
+        &self,
+        gang: &Gang<'_>,
+        pod: &Object,
+        is_dry_run: bool,
+    ) -> Result<Denial, Error> {
         let own = Draw {
             uid: pod.metadata.uid.clone(),
-            size: self.kube.planned_size(&self.id.namespace, pod).await?,
-            is_of_job: pod.controller().is_some_and(|owner| owner.uid == self.id.uid),
+            size: gang.queue.claims.planned_size(&gang.id.namespace, pod).await?,
+            is_of_job: pod.controller().is_some_and(|owner| owner.uid == gang.id.uid),
             is_dry_run,
         };
-        let stripes = &self.gangs.draws.0;
-        let stripe = &stripes[crc32c::crc32c(self.id.uid.as_bytes()) as usize % stripes.len()];
+        let stripes = &self.0;
+        let stripe = &stripes[crc32c::crc32c(gang.id.uid.as_bytes()) as usize % stripes.len()];
         // The answer is dropped if the admission that took this draw along fails.
         loop {
             let (sender, mut answer) = oneshot::channel();
-            stripe.waiting().push((self.id.clone(), own.clone(), sender));
+            stripe.waiting().push((gang.id.clone(), own.clone(), sender));
             let answer = tokio::select! {
                 biased;
                 answer = &mut answer => answer,
                 mut turn = stripe.turn.lock() => {
                     sleep_until(turn.unwrap_or_else(Instant::now)).await;
-                    let linger = Box::pin(self.answer_draws(stripe)).await?;
+                    let linger = Box::pin(answer_draws(gang, stripe)).await?;
                     *turn = Some(Instant::now() + linger);
                     answer.await
                 }
             };
             if let Ok(denial) = answer {
-                denial.iter().for_each(|_| self.gangs.queue.wake(self.id.clone()));
-                return Ok(denial.map(|reason| format!("the Job {} {reason}", self.id.name)));
+                denial.iter().for_each(|_| gang.queue.work.wake(gang.id.clone()));
+                return Ok(denial.map(|reason| format!("the Job {} {reason}", gang.id.name)));
             }
         }
     }
+}
 
-    /// Returns how long the next draws wait for each other.
-    async fn answer_draws(&self, stripe: &Stripe) -> Result<Duration, Error> {
-        stripe.waiting().retain(|(.., sender)| !sender.is_closed());
-        let (draws, senders): (Vec<_>, Vec<_>) = stripe
-            .waiting()
-            .extract_if(.., |(id, ..)| id == self.id)
-            .map(|(_, draw, sender)| (draw, sender))
-            .unzip();
-        let mut lacks_budget = None;
-        loop {
-            let mut record = self.record().await?.unwrap_or_default();
-            let mut denials = vec![Some("has no grant".to_owned()); draws.len()];
-            if let Some(grant) = record.open_grant().cloned() {
-                if lacks_budget.is_none() {
-                    lacks_budget = Some(self.slot_lacks_budget(&grant).await?);
-                }
-                if record.members.len() + draws.len() > grant.slots {
-                    // A replacement can come before the controller has seen its predecessor end.
-                    record.refresh_members(&self.pods().await?, &self.gangs.ended);
-                }
-                for (draw, denial) in draws.iter().zip(&mut denials) {
-                    *denial = match draw.is_dry_run {
-                        _ if lacks_budget == Some(true) => Some(format!("starts no more pods: {NO_BUDGET}")),
-                        true => self.take_slot(&mut record.clone(), &grant, draw).await?,
-                        false => self.take_slot(&mut record, &grant, draw).await?,
-                    };
-                }
-                if draws.iter().any(|draw| !draw.is_dry_run) && !self.store(&mut record).await? {
-                    continue;
-                }
+/// Returns how long the next draws wait for each other.
+async fn answer_draws(gang: &Gang<'_>, stripe: &Stripe) -> Result<Duration, Error> {
+    stripe.waiting().retain(|(.., sender)| !sender.is_closed());
+    let (draws, senders): (Vec<_>, Vec<_>) = stripe
+        .waiting()
+        .extract_if(.., |(id, ..)| id == gang.id)
+        .map(|(_, draw, sender)| (draw, sender))
+        .unzip();
+    let mut lacks_budget = None;
+    loop {
+        let mut record = gang.records.load::<Slots>().await?.unwrap_or_default();
+        let mut denials = vec![Some("has no grant".to_owned()); draws.len()];
+        if let Some(grant) = record.open_grant().cloned() {
+            if lacks_budget.is_none() {
+                lacks_budget = Some(slot_lacks_budget(gang, &grant).await?);
             }
-            // The slot of an admission that has timed out is freed at its deadline.
-            senders.into_iter().zip(denials).for_each(|(sender, denial)| drop(sender.send(denial)));
-            return Ok(
-                (LINGER_PER_MEMBER * u32::try_from(record.members.len()).unwrap_or(u32::MAX)).min(MAX_LINGER)
-            );
-        }
-    }
-
-    async fn take_slot(&self, record: &mut Record, grant: &Grant, draw: &Draw) -> Result<Denial, Error> {
-        // The API server may ask twice about one pod.
-        if record.members.len() >= grant.slots && !record.members.contains_key(&draw.uid) {
-            return Ok(Some(format!("uses all {} slots of its grant", grant.slots)));
-        }
-        if let Some(resource) = Box::pin(self.excess(grant, &draw.size)).await?.into_keys().next() {
-            if draw.is_of_job {
-                record.real_size = covering(&grant.size, &draw.size);
+            if record.members.len() + draws.len() > grant.slots {
+                // A replacement can come before the controller has seen its predecessor end.
+                record.refresh_members(&gang.objects.pods().await?, &gang.queue.ended);
             }
-            return Ok(Some(format!("was granted less {resource} than this pod needs")));
-        }
-        if record.is_overdrawn {
-            if draw.is_of_job {
-                record.revoke("its pods need more than it was granted");
+            for (draw, denial) in draws.iter().zip(&mut denials) {
+                *denial = match draw.is_dry_run {
+                    _ if lacks_budget == Some(true) => Some(format!("starts no more pods: {NO_BUDGET}")),
+                    true => take_slot(gang, &mut record.clone(), &grant, draw).await?,
+                    false => take_slot(gang, &mut record, &grant, draw).await?,
+                };
             }
-            return Ok(Some("takes more than its grant".to_owned()));
+            if draws.iter().any(|draw| !draw.is_dry_run) && !gang.records.store(&mut record).await? {
+                continue;
+            }
         }
-        record.members.insert(
-            draw.uid.clone(),
-            SystemClock.now_ms().saturating_add(self.kube.settings.admission_ttl_ms),
+        // The slot of an admission that has timed out is freed at its deadline.
+        senders.into_iter().zip(denials).for_each(|(sender, denial)| drop(sender.send(denial)));
+        return Ok(
+            (LINGER_PER_MEMBER * u32::try_from(record.members.len()).unwrap_or(u32::MAX)).min(MAX_LINGER)
         );
-        Ok(None)
     }
+}
 
-    pub(super) async fn slot_lacks_budget(&self, grant: &Grant) -> Result<bool, Error> {
-        let Some(scope) = &grant.scope else { return Ok(false) };
-        Ok(Box::pin(self.lacks_budget(scope, marks::share(self.kube, &grant.size, 1)?)).await)
+async fn take_slot(
+    gang: &Gang<'_>,
+    record: &mut Record,
+    grant: &Grant,
+    draw: &Draw,
+) -> Result<Denial, Error> {
+    // The API server may ask twice about one pod.
+    if record.members.len() >= grant.slots && !record.members.contains_key(&draw.uid) {
+        return Ok(Some(format!("uses all {} slots of its grant", grant.slots)));
     }
+    if let Some(resource) = Box::pin(excess(gang, grant, &draw.size)).await?.into_keys().next() {
+        if draw.is_of_job {
+            record.real_size = covering(&grant.size, &draw.size);
+        }
+        return Ok(Some(format!("was granted less {resource} than this pod needs")));
+    }
+    if record.is_overdrawn {
+        if draw.is_of_job {
+            record.revoke("its pods need more than it was granted");
+        }
+        return Ok(Some("takes more than its grant".to_owned()));
+    }
+    record
+        .members
+        .insert(draw.uid.clone(), SystemClock.now_ms().saturating_add(gang.queue.config.admission_ttl_ms));
+    Ok(None)
+}
 
-    /// The governed amounts by which a pod exceeds a slot.
-    async fn excess(&self, grant: &Grant, size: &Amounts) -> Result<Amounts, Error> {
-        let Some(scope) = &grant.scope else { return Ok(Amounts::new()) };
-        let more = growth(&marks::share(self.kube, &grant.size, 1)?, &marks::share(self.kube, size, 1)?);
-        self.kube.governed(&self.kube.client, scope, more).await
-    }
+pub(super) async fn slot_lacks_budget(gang: &Gang<'_>, grant: &Grant) -> Result<bool, Error> {
+    let Some(scope) = &grant.scope else { return Ok(false) };
+    Ok(Box::pin(gang.requests.lacks_budget(scope, share(&gang.queue.catalog, &grant.size, 1)?)).await)
+}
+
+/// The governed amounts by which a pod exceeds a slot.
+async fn excess(gang: &Gang<'_>, grant: &Grant, size: &Amounts) -> Result<Amounts, Error> {
+    let Some(scope) = &grant.scope else { return Ok(Amounts::new()) };
+    let more = growth(&share(&gang.queue.catalog, &grant.size, 1)?, &share(&gang.queue.catalog, size, 1)?);
+    gang.queue.catalog.governed(&gang.queue.ledger.client, scope, more).await
 }
 
 /// The larger of both sizes in each resource, in the quota scopes of the pod.

@@ -2,11 +2,10 @@
 
 use serde::Deserialize;
 
-use crate::Kube;
-use crate::model::marks::Flavor;
+use crate::model::marks::{GangKind, QUEUE, SUSPENDED, opts_in, parse_mark};
 use crate::model::object::{Metadata, Object, Reference};
-use crate::queue::terms::{SUSPENDED, Terms, parse};
-use crate::queue::{QUEUE, opts_in};
+use crate::queue::QueueConfig;
+use crate::queue::terms::Terms;
 
 /// The time between a grant and the start of the Job's own deadline.
 const START_SLACK_MS: u64 = 60_000;
@@ -16,7 +15,7 @@ pub(super) const MAX_SLOTS: usize = 4_000;
 
 #[derive(Default, Deserialize)]
 #[serde(default)]
-pub(in crate::queue) struct Job {
+pub(crate) struct Job {
     pub(super) metadata: Metadata,
     pub(super) spec: Spec,
     status: Status,
@@ -51,15 +50,15 @@ struct Condition {
 
 impl Job {
     pub(in crate::queue) fn id(&self) -> Reference {
-        Flavor::Jobs.id(&self.metadata.namespace, &self.metadata.name, &self.metadata.uid)
+        GangKind::Jobs.id(&self.metadata.namespace, &self.metadata.name, &self.metadata.uid)
     }
 
     pub(super) fn opts_in(&self) -> Result<bool, String> {
-        Ok(parse(&self.metadata.labels, QUEUE, "true or false")?.unwrap_or(false))
+        Ok(parse_mark(&self.metadata.labels, QUEUE, "true or false")?.unwrap_or(false))
     }
 
-    pub(super) fn has_queued_template(&self, kube: &Kube) -> bool {
-        kube.pods.is_some() && opts_in(&self.spec.template) == Ok(Some(true))
+    pub(super) fn has_queued_template(&self, config: &QueueConfig) -> bool {
+        config.enabled.pods && opts_in(&self.spec.template) == Ok(Some(true))
     }
 
     /// Whether it opts in, and no other controller decides when it runs.
@@ -71,7 +70,7 @@ impl Job {
 
     /// Whether its template has its own marks, and not those of a Job that it was copied from.
     pub(super) fn is_adopted(&self) -> bool {
-        Flavor::Jobs.gang_of(&self.metadata.namespace, &self.spec.template) == Some(self.id())
+        GangKind::Jobs.gang_of(&self.metadata.namespace, &self.spec.template) == Some(self.id())
     }
 
     /// Kubernetes freezes the template at the first start.
@@ -117,7 +116,7 @@ impl Job {
         usize::try_from(self.spec.parallelism.unwrap_or(1).min(missing)).unwrap_or(0)
     }
 
-    pub(super) fn terms(&self, kube: &Kube) -> Result<Terms, String> {
+    pub(super) fn terms(&self, config: &QueueConfig) -> Result<Terms, String> {
         if self.slots() > MAX_SLOTS {
             return Err(format!("a Job with {QUEUE} runs at most {MAX_SLOTS} pods at once"));
         }
@@ -133,9 +132,9 @@ impl Job {
             .annotations
             .clone()
             .into_iter()
-            .filter(|_| self.has_queued_template(kube));
+            .filter(|_| self.has_queued_template(config));
         let annotations = inherited.chain(self.metadata.annotations.clone()).collect();
-        Ok(Terms { run_ms, ..Terms::read(kube, &annotations, &self.spec.template)? })
+        Ok(Terms { run_ms, ..Terms::read(&config.gpu_types, &annotations, &self.spec.template)? })
     }
 
     /// The number of indexes that have failed for good, from a text like `1,3-5`.

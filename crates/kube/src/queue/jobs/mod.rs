@@ -15,5 +15,6 @@ mod resize;
 mod sync;
 
 pub(super) use self::draw::Draws;
-pub(super) use self::job::Job;
-pub(super) use self::mutate::mutate;
+pub(crate) use self::job::Job;
+pub(crate) use self::mutate::mutate_job;
+pub(super) use self::sync::step_job;

@@ -3,21 +3,25 @@
 use serde_json::{Value, json};
 
 use super::Job;
-use crate::Kube;
+use super::record::Slots;
+use crate::api::permissions::Permissions;
 use crate::common::error::Error;
+use crate::model::marks::{GROUP, QUEUE, STATUS, SUSPENDED};
 use crate::model::object::Metadata;
-use crate::queue::admission::{Mutation, preemptible_class};
-use crate::queue::terms::{GROUP, STATUS, SUSPENDED};
-use crate::queue::{Gangs, QUEUE};
+use crate::queue::gang::Gang;
+use crate::queue::priority_class::preemptible_class;
+use crate::queue::{Mutation, Queue};
 
-pub(in crate::queue) async fn mutate(kube: &Kube, job: &Job, old: Option<&Job>) -> Result<Mutation, Error> {
-    let Some(jobs) = &kube.jobs else {
-        return Ok(Mutation::default());
-    };
+pub(crate) async fn mutate_job(
+    queue: &Queue,
+    permissions: &Permissions,
+    job: &Job,
+    old: Option<&Job>,
+) -> Result<Mutation, Error> {
     // A Job without labels gets those of its template, and a group may span several Jobs.
     let Metadata { labels, annotations, .. } = &job.spec.template.metadata;
     if old.is_none()
-        && job.has_queued_template(kube)
+        && job.has_queued_template(&queue.config)
         && job.opts_in() == Ok(true)
         && (labels.contains_key(GROUP) || annotations.contains_key(GROUP))
     {
@@ -29,16 +33,20 @@ pub(in crate::queue) async fn mutate(kube: &Kube, job: &Job, old: Option<&Job>) 
     if old.is_some_and(|old| old.is_adopted() && !old.spec.suspend && deadline(job) > deadline(old)) {
         warnings.push("the Job's grant ends with its earlier deadline, and it then queues again".to_owned());
     }
-    let mut patch = if must_wait(kube, jobs, job, old).await? { suspension(job) } else { Vec::new() };
-    if old.is_none() && job.is_eligible() && job.terms(kube).is_ok_and(|terms| terms.is_preemptible) {
-        patch.extend(preemptible_class(kube, &job.spec.template, "/spec/template/spec").await?);
+    let mut patch = if must_wait(queue, job, old).await? { suspension(job) } else { Vec::new() };
+    if old.is_none() && job.is_eligible() && job.terms(&queue.config).is_ok_and(|terms| terms.is_preemptible)
+    {
+        patch.extend(
+            preemptible_class(&queue.api, permissions, &job.spec.template, "/spec/template/spec").await?,
+        );
     }
     Ok(((!patch.is_empty()).then(|| patch.into()), warnings))
 }
 
-async fn must_wait(kube: &Kube, jobs: &Gangs, job: &Job, old: Option<&Job>) -> Result<bool, Error> {
-    let problem =
-        |job: &Job| job.opts_in().err().or_else(|| job.terms(kube).err().filter(|_| job.is_eligible()));
+async fn must_wait(queue: &Queue, job: &Job, old: Option<&Job>) -> Result<bool, Error> {
+    let problem = |job: &Job| {
+        job.opts_in().err().or_else(|| job.terms(&queue.config).err().filter(|_| job.is_eligible()))
+    };
     // An old problem must not keep a finalizer from being removed.
     if let Some(problem) = problem(job).filter(|new| old.and_then(problem).as_ref() != Some(new)) {
         return Err(Error::Invalid(problem));
@@ -54,7 +62,7 @@ async fn must_wait(kube: &Kube, jobs: &Gangs, job: &Job, old: Option<&Job>) -> R
     if !is_managed || !old.spec.suspend || job.spec.suspend {
         return Ok(false);
     }
-    let record = jobs.gang(kube, &old.id()).record().await?;
+    let record = Gang::new(queue, &old.id()).records.load::<Slots>().await?;
     Ok(record.is_none_or(|record| record.open_grant().is_none()))
 }
 

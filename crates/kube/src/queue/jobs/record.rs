@@ -10,9 +10,9 @@ use crate::model::object::Object;
 use crate::model::usage::Amounts;
 use crate::queue::NOT_READY;
 use crate::queue::ended::EndedPods;
-use crate::queue::lease::Stored;
+use crate::queue::lease::LeaseRecord;
 
-pub(super) type Record = Stored<Slots>;
+pub(super) type Record = LeaseRecord<Slots>;
 
 #[derive(Clone, Default, Serialize, Deserialize)]
 pub(super) struct Slots {

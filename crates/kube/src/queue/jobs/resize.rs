@@ -1,17 +1,21 @@
 //! Fits the holds of an open grant to its Job, without stopping a pod. Growth is recorded before it is asked for, and
 //! only while no shrink can be under way.
 
-use quorate_client::v1;
+use quorate_client::{Client, v1};
 
 use super::Job;
 use super::record::{Grant, Growth, Record};
 use super::sync::Snapshot;
 use crate::common::error::Error;
+use crate::ledger::catalog::Catalog;
+use crate::ledger::dry_run::fits_without;
 use crate::ledger::holds::{self, is_waiting};
-use crate::model::marks;
 use crate::model::usage::{self, Amounts, growth};
-use crate::queue::Gang;
-use crate::queue::demand::{Demand, Enqueued};
+use crate::queue::QueueConfig;
+use crate::queue::demand::{Demand, share};
+use crate::queue::holds::Holds;
+use crate::queue::lease::Records;
+use crate::queue::requests::{EnqueueOutcome, Requests};
 
 pub(super) enum Fit {
     Exact,
@@ -22,7 +26,20 @@ pub(super) enum Fit {
     Blocked(Error),
 }
 
-impl Gang<'_> {
+pub(super) fn growth_key(holds: &Holds<'_>, record: &Record, number: impl std::fmt::Display) -> String {
+    format!("{}+{number}", holds.attempt_key(&record.attempt_id()))
+}
+
+pub(super) struct Resizer<'a> {
+    pub records: &'a Records<'a>,
+    pub holds: &'a Holds<'a>,
+    pub requests: &'a Requests<'a>,
+    pub client: &'a Client,
+    pub catalog: &'a Catalog,
+    pub config: &'a QueueConfig,
+}
+
+impl Resizer<'_> {
     /// `record` is as stored, with `grant`.
     pub(super) async fn fit(
         &self,
@@ -31,9 +48,9 @@ impl Gang<'_> {
         record: &Record,
         grant: &Grant,
     ) -> Result<Fit, Error> {
-        let mut needed = marks::share(self.kube, &grant.size, grant.slots)?;
+        let mut needed = share(self.catalog, &grant.size, grant.slots)?;
         if let Some(Growth { size, slots }) = &grant.growth {
-            usage::raise(&mut needed, marks::share(self.kube, size, *slots)?);
+            usage::raise(&mut needed, share(self.catalog, size, *slots)?);
         }
         let Some(missing) = self.trim_all(now, grant, needed).await? else { return Ok(Fit::Changed) };
         let size = if record.real_size.is_empty() { &grant.size } else { &record.real_size };
@@ -44,20 +61,20 @@ impl Gang<'_> {
             return self.regrant(record, Grant { growth: wanted, ..next }).await;
         }
         let missing = match &grant.scope {
-            Some(scope) => self.kube.governed(&self.kube.client, scope, missing).await?,
+            Some(scope) => self.catalog.governed(self.client, scope, missing).await?,
             None => Amounts::new(),
         };
-        let key = self.growth_key(record, grant.growths);
+        let key = growth_key(self.holds, record, grant.growths);
         if let Some(request) = Box::pin(self.in_place_of_forced(now, job, grant, &missing)).await? {
             let request = v1::ReserveRequest { key: key.clone(), mode: v1::Mode::Force.into(), ..request };
             if now.holds.iter().all(|hold| hold.key != key) {
-                self.changed("grow", holds::reserve(&self.kube.client, request).await.err())?;
+                self.holds.changed("grow", holds::reserve(self.client, request).await.err())?;
             }
             return self.regrant(record, next).await;
         }
         match (now.holds.iter().find(|hold| hold.key == key), wanted) {
             (Some(hold), _) if is_waiting(hold) && holds::amounts(hold)? == missing => {
-                Ok(self.explain(hold.hold_id).await?.map_or(Fit::Changed, |it| Fit::Waiting(it.text())))
+                Ok(self.holds.explain(hold.hold_id).await?.map_or(Fit::Changed, |it| Fit::Waiting(it.text())))
             }
             (Some(_), _) => self.regrant(record, next).await,
             (None, None) if missing.is_empty() => Ok(Fit::Exact),
@@ -65,8 +82,8 @@ impl Gang<'_> {
                 self.regrant(record, Grant { size, slots, growth: None, ..next }).await
             }
             (None, _) => match Box::pin(self.grow(now, job, grant, key, missing)).await {
-                Ok(Enqueued::Done) => Ok(Fit::Changed),
-                Ok(Enqueued::KeySpent(error)) => {
+                Ok(EnqueueOutcome::Done) => Ok(Fit::Changed),
+                Ok(EnqueueOutcome::KeySpent(error)) => {
                     self.regrant(record, next).await.map(|fit| error.map_or(fit, Fit::Blocked))
                 }
                 Err(error) if error.is_transient() => Err(error),
@@ -75,14 +92,10 @@ impl Gang<'_> {
         }
     }
 
-    pub(super) fn growth_key(&self, record: &Record, number: impl std::fmt::Display) -> String {
-        format!("{}+{number}", self.attempt_key(&record.attempt_id()))
-    }
-
     async fn regrant(&self, record: &Record, grant: Grant) -> Result<Fit, Error> {
         let mut record = record.clone();
         record.grant = Some(grant);
-        self.store(&mut record).await.map(|_| Fit::Changed)
+        self.records.store(&mut record).await.map(|_| Fit::Changed)
     }
 
     /// The amounts that the holds lack, or `None` if one had a surplus.
@@ -97,7 +110,7 @@ impl Gang<'_> {
             needed.entry(name).or_insert(amount);
         }
         for hold in now.holds.iter().filter(|hold| !is_waiting(hold)) {
-            if self.trim(hold, &needed).await? {
+            if self.holds.trim(hold, &needed).await? {
                 return Ok(None);
             }
             needed = growth(&holds::amounts(hold)?, &needed);
@@ -106,7 +119,7 @@ impl Gang<'_> {
     }
 
     fn further(&self, now: &Snapshot, job: &Job, grant: &Grant, amounts: Amounts) -> Result<Demand, Error> {
-        let mut terms = job.terms(self.kube).map_err(Error::Invalid)?;
+        let mut terms = job.terms(self.config).map_err(Error::Invalid)?;
         // With other terms, the growth could preempt its own Job.
         if let Some(hold) = now.holds.first() {
             terms.is_preemptible = hold.preemptible;
@@ -125,19 +138,18 @@ impl Gang<'_> {
         grant: &Grant,
         missing: &Amounts,
     ) -> Result<Option<v1::ReserveRequest>, Error> {
-        let forced: Vec<_> = now.listed.holds.iter().filter(|hold| self.is_forced(hold)).collect();
+        let forced: Vec<_> = now.listed.holds.iter().filter(|hold| self.holds.is_forced(hold)).collect();
         if forced.is_empty() || missing.is_empty() {
             return Ok(None);
         }
         let trying = async {
             let request = v1::ReserveRequest {
                 wait_ms: None,
-                ..self.check(&self.further(now, job, grant, missing.clone())?).await?
+                ..self.requests.check(&self.further(now, job, grant, missing.clone())?).await?
             };
             let ended = now.holds.iter().filter(|hold| is_waiting(hold)).chain(forced);
             Ok::<_, Error>(
-                self.kube
-                    .fits_without(ended.map(|hold| hold.hold_id).collect(), &request)
+                fits_without(self.client, ended.map(|hold| hold.hold_id).collect(), &request)
                     .await?
                     .then_some(request),
             )
@@ -153,14 +165,14 @@ impl Gang<'_> {
         grant: &Grant,
         key: String,
         missing: Amounts,
-    ) -> Result<Enqueued, Error> {
+    ) -> Result<EnqueueOutcome, Error> {
         if let Some(hold) = now.holds.first() {
             let mut grown = holds::amounts(hold)?;
             usage::add(&mut grown, missing.clone());
             if grown.len() == hold.lines.len() {
-                match self.resize(hold, &grown, "grow").await {
+                match self.holds.resize(hold, &grown, "grow").await {
                     Err(error) if !error.is_transient() => {}
-                    resized => return resized.map(|()| Enqueued::Done),
+                    resized => return resized.map(|()| EnqueueOutcome::Done),
                 }
             }
         }
@@ -170,12 +182,12 @@ impl Gang<'_> {
             // The growth alone might wait for ever for the room that the Job itself has.
             let mut whole = holds::total(&now.holds)?;
             usage::add(&mut whole, missing);
-            self.check(&demand(whole)?).await?;
+            self.requests.check(&demand(whole)?).await?;
         } else {
             // A booking refuses that check, so the growth of a draw stays out of the queue.
-            let request = v1::ReserveRequest { wait_ms: None, ..self.check(&further).await? };
-            Box::pin(self.kube.client.check(request)).await?;
+            let request = v1::ReserveRequest { wait_ms: None, ..self.requests.check(&further).await? };
+            Box::pin(self.client.check(request)).await?;
         }
-        self.enqueue(key, &further).await
+        self.requests.enqueue(key, &further).await
     }
 }

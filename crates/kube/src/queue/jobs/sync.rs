@@ -6,21 +6,23 @@
 use quorate_client::v1;
 
 use super::Job;
-use super::draw::NO_BUDGET;
-use super::record::{Grant, Record};
-use super::resize::Fit;
+use super::api::JobApi;
+use super::draw::{NO_BUDGET, slot_lacks_budget};
+use super::record::{Grant, Record, Slots};
+use super::resize::{Fit, Resizer, growth_key};
 use crate::common::error::Error;
 use crate::ledger::holds::{self, is_waiting};
-use crate::model::marks;
-use crate::model::node_filter::Eligible;
+use crate::model::node_filter::NodeFilter;
 use crate::model::object::Object;
 use crate::model::usage::{self, Amounts, growth};
 use crate::queue::blocked::BLOCKED_RESYNC;
-use crate::queue::demand::{Enqueued, PodSet};
+use crate::queue::demand::{PodSet, share};
+use crate::queue::gang::Gang;
 use crate::queue::holds::{error_text, is_preempted, restores, run_stop_ms};
 use crate::queue::objects::State;
+use crate::queue::requests::EnqueueOutcome;
 use crate::queue::{
-    AGAIN, Gang, NOT_READY, Next, PREEMPTED, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, until_first,
+    AGAIN, NOT_READY, Next, PREEMPTED, Queue, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, until_first,
 };
 
 /// The state of a gang, read while its attempt and its grant did not change.
@@ -87,8 +89,22 @@ impl Snapshot {
     }
 }
 
-impl Gang<'_> {
-    pub(in crate::queue) async fn step_job(&self) -> Result<Next, Error> {
+pub(in crate::queue) async fn step_job(gang: &Gang<'_>) -> Result<Next, Error> {
+    let Gang { id, queue, objects, records, holds, requests } = gang;
+    let Queue { config, ledger, catalog, actions, .. } = queue;
+    let jobs = JobApi { id, objects, config, actions };
+    let resizer = Resizer { records, holds, requests, client: &ledger.client, catalog, config };
+    JobStep { gang, jobs, resizer }.run().await
+}
+
+struct JobStep<'a> {
+    gang: &'a Gang<'a>,
+    jobs: JobApi<'a>,
+    resizer: Resizer<'a>,
+}
+
+impl JobStep<'_> {
+    async fn run(&self) -> Result<Next, Error> {
         let Some(now) = Box::pin(self.snapshot()).await? else { return Ok(AGAIN) };
         // No failure may hold up the rest: a tenant's Job can refuse patches, and a locked quota refuses force.
         let mut outcome = Box::pin(self.bill(&now)).await;
@@ -103,7 +119,7 @@ impl Gang<'_> {
         }
         if now.must_delete_pods() {
             for pod in &now.pods {
-                outcome = outcome.and(Box::pin(self.delete(pod, true)).await);
+                outcome = outcome.and(Box::pin(self.gang.objects.delete(pod, true)).await);
             }
         }
         outcome.and(next)
@@ -112,25 +128,25 @@ impl Gang<'_> {
     /// Starts the cost once a pod has had a node.
     async fn bill(&self, now: &Snapshot) -> Result<(), Error> {
         let has_run = |record: &Record| {
-            record.members.keys().any(|uid| self.gangs.ended.get(uid).is_some_and(|it| it.was_scheduled))
+            record.members.keys().any(|uid| self.gang.queue.ended.get(uid).is_some_and(|it| it.was_scheduled))
         };
         if now.pods.iter().any(|pod| !pod.spec.node_name.is_empty())
             || now.record.as_ref().is_some_and(has_run)
         {
             for hold in &now.listed.holds {
-                self.start_cost(hold).await?;
+                self.gang.holds.start_cost(hold).await?;
             }
         }
         Ok(())
     }
 
     async fn snapshot(&self) -> Result<Option<Snapshot>, Error> {
-        let record = self.record().await?;
-        let listed = self.holds().await?;
-        let (job, pods) = (self.job().await?, self.pods().await?);
-        let scope = self.scope().await?;
+        let record = self.gang.records.load::<Slots>().await?;
+        let listed = self.gang.holds.list().await?;
+        let (job, pods) = (self.jobs.get().await?, self.gang.objects.pods().await?);
+        let scope = self.gang.objects.scope().await?;
         let phase = |record: &Record| (record.attempt_id(), record.grant.clone());
-        if self.record().await?.as_ref().map(phase) != record.as_ref().map(phase) {
+        if self.gang.records.load::<Slots>().await?.as_ref().map(phase) != record.as_ref().map(phase) {
             return Ok(None);
         }
         let owned =
@@ -141,7 +157,7 @@ impl Gang<'_> {
         // A mistyped or outdated mapping must not stop a Job, which could not queue there.
         if let (Some(mapped), Some(granted)) = (&now.scope, granted)
             && granted != now.scope
-            && !self.has_scope(mapped).await?
+            && !self.gang.holds.has_scope(mapped).await?
         {
             now.scope = granted;
         }
@@ -150,14 +166,14 @@ impl Gang<'_> {
 
     fn owns(&self, record: &Record, hold: &v1::Hold) -> bool {
         match &record.grant {
-            None => hold.key == self.attempt_key(&record.attempt_id()),
+            None => hold.key == self.gang.holds.attempt_key(&record.attempt_id()),
             Some(grant) if is_waiting(hold) => {
-                grant.revoked.is_none() && hold.key == self.growth_key(record, grant.growths)
+                grant.revoked.is_none() && hold.key == growth_key(&self.gang.holds, record, grant.growths)
             }
             Some(grant) => {
                 grant.hold_id == Some(hold.hold_id)
-                    || restores(hold) == Some(&self.attempt_key(&record.attempt_id()))
-                    || hold.key.starts_with(&self.growth_key(record, ""))
+                    || restores(hold) == Some(&self.gang.holds.attempt_key(&record.attempt_id()))
+                    || hold.key.starts_with(&growth_key(&self.gang.holds, record, ""))
             }
         }
     }
@@ -165,10 +181,15 @@ impl Gang<'_> {
     async fn cover_pods(&self, now: &Snapshot) -> Result<(), Error> {
         let mut used = Amounts::new();
         for pod in &now.pods {
-            usage::add(&mut used, marks::share(self.kube, &self.kube.stored_size(pod).await?.0, 1)?);
+            usage::add(
+                &mut used,
+                share(&self.gang.queue.catalog, &self.gang.queue.claims.stored_size(pod).await?.0, 1)?,
+            );
         }
         let uncovered = growth(&holds::total(&now.holds)?, &used);
-        self.settle_other_holds(&now.listed, |hold| now.holds.contains(hold), uncovered, now.scope.as_deref())
+        self.gang
+            .holds
+            .settle_other_holds(&now.listed, |hold| now.holds.contains(hold), uncovered, now.scope.as_deref())
             .await
     }
 
@@ -179,13 +200,13 @@ impl Gang<'_> {
             return Box::pin(self.follow_grant(now, record.clone(), grant)).await;
         }
         match (now.active_job(), &now.record) {
-            (Some(job), _) if !job.is_adopted() => self.adopt(job).await?,
-            (Some(_), None) => self.store(&mut Record::default()).await?,
+            (Some(job), _) if !job.is_adopted() => self.jobs.adopt(job).await?,
+            (Some(_), None) => self.gang.records.store(&mut Record::default()).await?,
             (Some(job), Some(record)) => return Box::pin(self.wait_in_queue(now, job, record)).await,
-            (None, Some(record)) => self.delete_record(record).await?,
+            (None, Some(record)) => self.gang.records.delete(record).await?,
             (None, None) => {
                 if let Some(job) = now.job.as_ref().filter(|job| !job.has_ended()) {
-                    self.clear_state(job).await?;
+                    self.jobs.clear_state(job).await?;
                 }
                 return Ok(now.pods.first().map(|_| RESYNC));
             }
@@ -197,7 +218,7 @@ impl Gang<'_> {
         let (error, delay) = match self.pod_set(now, job, record).await {
             Ok(pod_set) => match Box::pin(self.seek_grant(now, job, record, &pod_set)).await {
                 Err(error) if !error.is_transient() => {
-                    self.note_blocked(&pod_set, &error);
+                    self.gang.queue.blocked.note(self.gang.id, &pod_set, &error);
                     (error, BLOCKED_RESYNC)
                 }
                 next => return next,
@@ -206,19 +227,22 @@ impl Gang<'_> {
             // No watch reports a new claim template.
             Err(error) => (error, RESYNC / 4),
         };
-        self.set_state(job, State::Blocked, &error_text(&error)).await?;
+        self.jobs.set_state(job, State::Blocked, &error_text(&error)).await?;
         if now.holds.is_empty() { Ok(Some(delay)) } else { self.next_attempt(record).await.map(|_| AGAIN) }
     }
 
     async fn pod_set(&self, now: &Snapshot, job: &Job, record: &Record) -> Result<PodSet, Error> {
-        let terms = job.terms(self.kube).map_err(Error::Invalid)?;
+        let terms = job.terms(&self.gang.queue.config).map_err(Error::Invalid)?;
         let size = match record.real_size.is_empty() {
-            true => self.kube.planned_size(&self.id.namespace, &job.spec.template).await?,
+            true => self.gang.queue.claims.planned_size(&self.gang.id.namespace, &job.spec.template).await?,
             false => record.real_size.clone(),
         };
-        let size = if terms.gpu_types.is_empty() { size } else { self.kube.gpu_types.deselect(size) };
-        let (sizes, nodes) =
-            ([(size, job.slots())].into(), [Eligible::of(self.kube, &job.spec.template)].into());
+        let size =
+            if terms.gpu_types.is_empty() { size } else { self.gang.queue.config.gpu_types.deselect(size) };
+        let (sizes, nodes) = (
+            [(size, job.slots())].into(),
+            [NodeFilter::of(&self.gang.queue.config.gpu_types, &job.spec.template)].into(),
+        );
         Ok(PodSet { scope: now.scope.clone(), sizes, nodes, service: None, terms })
     }
 
@@ -229,23 +253,27 @@ impl Gang<'_> {
         record: &Record,
         pod_set: &PodSet,
     ) -> Result<Next, Error> {
-        let demand = Box::pin(pod_set.demand(self.kube)).await?;
+        let demand = Box::pin(self.gang.queue.resolver.demand(pod_set)).await?;
         match now.holds.first() {
             Some(hold) if hold.notice_ends_at_ms != 0 || !demand.matches(hold)? => {
                 self.next_attempt(record).await?;
             }
             Some(hold) if is_waiting(hold) => {
-                let Some(explanation) = self.explain(hold.hold_id).await? else { return Ok(AGAIN) };
-                self.set_state(job, State::Queued, &explanation.text()).await?;
+                let Some(explanation) = self.gang.holds.explain(hold.hold_id).await? else {
+                    return Ok(AGAIN);
+                };
+                self.jobs.set_state(job, State::Queued, &explanation.text()).await?;
                 return Ok(Some(explanation.refresh_delay()));
             }
             None if !demand.is_empty() => {
                 if !now.pods.is_empty() {
-                    self.set_state(job, State::Stopping, "it has pods but no grant").await?;
+                    self.jobs.set_state(job, State::Stopping, "it has pods but no grant").await?;
                     return Ok(Some(RESYNC));
                 }
-                if let Enqueued::KeySpent(rejection) =
-                    Box::pin(self.enqueue(self.attempt_key(&record.attempt_id()), &demand)).await?
+                if let EnqueueOutcome::KeySpent(rejection) = Box::pin(
+                    self.gang.requests.enqueue(self.gang.holds.attempt_key(&record.attempt_id()), &demand),
+                )
+                .await?
                 {
                     self.next_attempt(record).await?;
                     return rejection.map_or(Ok(AGAIN), Err);
@@ -254,7 +282,9 @@ impl Gang<'_> {
             hold => {
                 let (gpu_type, mut record) = (demand.gpu_type(hold), record.clone());
                 let size = self
-                    .kube
+                    .gang
+                    .queue
+                    .config
                     .gpu_types
                     .select(pod_set.sizes.keys().next().cloned().unwrap_or_default(), gpu_type.as_ref());
                 if !record.real_size.is_empty() {
@@ -268,50 +298,55 @@ impl Gang<'_> {
                     slots: job.slots(),
                     revoked: None,
                     gpu_type,
-                    ready_by_ms: hold.and(self.ready_by_ms(record.timeouts)),
+                    ready_by_ms: hold.and(self.gang.queue.config.ready_by_ms(record.timeouts)),
                     succeeded_before: job.succeeded(),
                     growth: None,
                     growths: 0,
                 });
-                record.refresh_members(&now.pods, &self.gangs.ended);
-                self.store(&mut record).await?;
+                record.refresh_members(&now.pods, &self.gang.queue.ended);
+                self.gang.records.store(&mut record).await?;
             }
         }
         Ok(AGAIN)
     }
 
     async fn follow_grant(&self, now: &Snapshot, mut record: Record, grant: &Grant) -> Result<Next, Error> {
-        let is_overdrawn = record.is_overdrawn || now.listed.holds.iter().any(|hold| self.is_forced(hold));
+        let is_overdrawn =
+            record.is_overdrawn || now.listed.holds.iter().any(|hold| self.gang.holds.is_forced(hold));
 
         let has_changed =
-            record.refresh_members(&now.pods, &self.gangs.ended) || record.is_overdrawn != is_overdrawn;
+            record.refresh_members(&now.pods, &self.gang.queue.ended) || record.is_overdrawn != is_overdrawn;
         record.is_overdrawn = is_overdrawn;
         if let Some(reason) = &grant.revoked {
             if let Some(job) = now.active_job()
-                && let Err(error) = self.set_state(job, State::Stopping, reason).await
+                && let Err(error) = self.jobs.set_state(job, State::Stopping, reason).await
             {
                 // The room must pass on even so.
-                self.kube.report(&format!("suspend {}", self.id.job()), &error);
+                self.gang.queue.metrics.report(&format!("suspend {}", self.gang.id.job()), &error);
             }
             if record.members.is_empty() {
                 return self.next_attempt(&record).await.map(|_| AGAIN);
             }
             if has_changed {
-                self.store(&mut record).await?;
+                self.gang.records.store(&mut record).await?;
             }
             return Ok(Some(RECHECK));
         }
         let epoch = now.listed.epoch_id;
         if let Some(job) = now.active_job().filter(|_| grant.epoch != epoch && now.lacks_hold(grant)) {
-            let (key, terms) =
-                (self.restored_key(&record.attempt_id(), epoch), job.terms(self.kube).unwrap_or_default());
-            let amounts = marks::share(self.kube, &grant.size, grant.slots)?;
+            let (key, terms) = (
+                self.gang.holds.restored_key(&record.attempt_id(), epoch),
+                job.terms(&self.gang.queue.config).unwrap_or_default(),
+            );
+            let amounts = share(&self.gang.queue.catalog, &grant.size, grant.slots)?;
             let hold_id = match now.holds.iter().find(|hold| hold.key == key) {
                 Some(hold) => Some(hold.hold_id),
-                None => Box::pin(self.restore(key, grant.scope.as_ref(), amounts, terms)).await?,
+                None => {
+                    Box::pin(self.gang.requests.restore(key, grant.scope.as_ref(), amounts, terms)).await?
+                }
             };
             record.grant = Some(Grant { hold_id, epoch, ..grant.clone() });
-            return self.store(&mut record).await.map(|_| AGAIN);
+            return self.gang.records.store(&mut record).await.map(|_| AGAIN);
         }
         let wanted = now.active_job().map_or(grant.slots, Job::slots);
         let is_ready = now.active_job().is_some_and(|job| job.succeeded() > grant.succeeded_before)
@@ -323,12 +358,12 @@ impl Gang<'_> {
         }
         let job = now.active_job().expect("the grant of any other Job is revoked");
         if !job.is_adopted() {
-            return self.adopt(job).await.map(|_| AGAIN);
+            return self.jobs.adopt(job).await.map(|_| AGAIN);
         }
         (current.slots, current.scope) =
             (wanted.max(record.members.len()).min(grant.slots), now.granted_scope(grant));
         record.grant = Some(current.clone());
-        if (has_changed || current != *grant) && !self.store(&mut record).await? {
+        if (has_changed || current != *grant) && !self.gang.records.store(&mut record).await? {
             return Ok(AGAIN);
         }
         Box::pin(self.run_job(now, job, record, &current)).await
@@ -342,16 +377,17 @@ impl Gang<'_> {
         grant: &Grant,
     ) -> Result<Next, Error> {
         let is_idle = record.members.is_empty() && grant.slots > 0;
-        if is_idle && self.slot_lacks_budget(grant).await? {
+        if is_idle && slot_lacks_budget(self.gang, grant).await? {
             return self.revoke(&record, NO_BUDGET).await.map(|()| AGAIN);
         }
-        let growth = match Box::pin(self.fit(now, job, &record, grant)).await? {
+        let growth = match Box::pin(self.resizer.fit(now, job, &record, grant)).await? {
             Fit::Changed => return Ok(AGAIN),
             Fit::Exact
-                if record.is_overdrawn && !now.listed.holds.iter().any(|hold| self.is_forced(hold)) =>
+                if record.is_overdrawn
+                    && !now.listed.holds.iter().any(|hold| self.gang.holds.is_forced(hold)) =>
             {
                 record.is_overdrawn = false;
-                return self.store(&mut record).await.map(|_| AGAIN);
+                return self.gang.records.store(&mut record).await.map(|_| AGAIN);
             }
             Fit::Exact => String::new(),
             Fit::Waiting(reasons) => format!("; it waits to grow {reasons}"),
@@ -360,24 +396,25 @@ impl Gang<'_> {
             }
             Fit::Blocked(error) => format!("; it cannot grow\n{}", error_text(&error)),
         };
-        if job.spec.suspend && self.prepare(job, grant).await? {
+        if job.spec.suspend && self.jobs.prepare(job, grant).await? {
             return Ok(AGAIN);
         }
         let detail = now
             .holds
             .first()
             .map_or("no quota applies".to_owned(), |hold| format!("its pods draw on hold {}", hold.hold_id));
-        self.set_state(job, State::Admitted, &(detail + &growth)).await?;
+        self.jobs.set_state(job, State::Admitted, &(detail + &growth)).await?;
         let delay = until_first(now.stops(job).map(|(at, _)| at).chain(grant.ready_by_ms));
         Ok(Some(if growth.is_empty() { delay } else { delay.min(2 * RECHECK) }))
     }
 
     /// Reads the record anew, so that a stream of admissions cannot keep the grant open by conflicts.
     async fn revoke(&self, seen: &Record, reason: &str) -> Result<(), Error> {
-        while let Some(mut record) = self.record().await?.filter(|new| new.attempt_id() == seen.attempt_id())
+        while let Some(mut record) =
+            self.gang.records.load::<Slots>().await?.filter(|new| new.attempt_id() == seen.attempt_id())
         {
             record.revoke(reason);
-            if self.store(&mut record).await? {
+            if self.gang.records.store(&mut record).await? {
                 break;
             }
         }
@@ -390,6 +427,6 @@ impl Gang<'_> {
         record.attempt += 1;
         record.grant = None;
         record.is_overdrawn = false;
-        self.store(&mut record).await
+        self.gang.records.store(&mut record).await
     }
 }

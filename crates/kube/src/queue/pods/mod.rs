@@ -14,5 +14,6 @@ mod record;
 mod snapshot;
 mod sync;
 
-pub(super) use self::gate::mutate;
-pub(crate) use self::gate::{GroupSize, group_of, waiting_gang};
+pub(super) use self::gate::guard_gate;
+pub(crate) use self::gate::mutate_pod;
+pub(super) use self::sync::step_pods;

@@ -10,9 +10,11 @@ use serde_json::{Map, Value, json};
 use super::record::{Batch, Record};
 use crate::api::client::unreadable;
 use crate::common::error::Error;
+use crate::model::marks::{STATUS, SUSPENDED};
 use crate::model::object::{Metadata, Owner};
-use crate::queue::terms::{STATUS, SUSPENDED};
-use crate::queue::{Gang, objects};
+use crate::queue::Actions;
+use crate::queue::lease::Records;
+use crate::queue::objects::{Objects, State, parse};
 
 /// Group, kind, and the path of the field.
 const SUSPENDABLE: [(&str, &str, &str); 9] = [
@@ -75,12 +77,18 @@ fn survives_suspension(kind: &str, metadata: &Metadata, spec: &Value) -> bool {
     }
 }
 
-impl Gang<'_> {
+pub(super) struct Owners<'a> {
+    pub objects: &'a Objects<'a>,
+    pub records: &'a Records<'a>,
+    pub actions: &'a Actions,
+}
+
+impl Owners<'_> {
     /// `None` if it is gone, or the role may not read it.
     async fn read_owner(&self, owner: &Suspendable) -> Result<Option<(Metadata, Value)>, Error> {
-        let object: Value = match self.api(&owner.resource()).get(&owner.name).await {
+        let object: Value = match self.objects.api(&owner.resource()).get(&owner.name).await {
             Err(kube::Error::Api(status)) if [403, 404].contains(&status.code) => return Ok(None),
-            read => objects::parse(&read?)?,
+            read => parse(&read?)?,
         };
         let metadata = Metadata::deserialize(&object["metadata"]).map_err(unreadable)?;
         Ok((metadata.uid == owner.uid).then_some((metadata, object)))
@@ -106,14 +114,14 @@ impl Gang<'_> {
             return Ok(());
         };
         // Read after the owner, so that another replica's `resume` makes this patch conflict.
-        let record: Record = self.load().await?.unwrap_or_default();
+        let record: Record = self.records.load().await?.unwrap_or_default();
         if record.suspended.contains(owner) && record.batches.iter().any(Batch::is_revoked) {
             let mut patch = owner.patch(true);
-            patch["metadata"]["annotations"][STATUS] = objects::State::Stopping.status(reason).into();
-            if !self.patch(&owner.resource(), &metadata, patch).await? {
+            patch["metadata"]["annotations"][STATUS] = State::Stopping.status(reason).into();
+            if !self.objects.patch(&owner.resource(), &metadata, patch).await? {
                 return Err(Error::Later("its owner is changing"));
             }
-            self.count("suspend");
+            self.actions.count("suspend");
         }
         Ok(())
     }
@@ -126,7 +134,7 @@ impl Gang<'_> {
             && owner.kind == "Job"
             && object["spec"]["suspend"] == true
             && object["status"]["startTime"].is_string()
-            && self.clear_start_time(&metadata).await?
+            && self.objects.clear_start_time(&metadata).await?
         {
             return Ok(false);
         }
@@ -135,11 +143,11 @@ impl Gang<'_> {
             quorate_describe::utc(SystemClock.now_ms()),
         );
         patch["metadata"]["annotations"][STATUS] = format!("Requeued: its pods were stopped by {now}").into();
-        let patched = self.patch(&owner.resource(), &metadata, patch).await;
+        let patched = self.objects.patch(&owner.resource(), &metadata, patch).await;
         // An owner whose webhook refuses every patch was never suspended, and must not keep its new pods gated.
         let is_done = if is_ours { patched? } else { patched.unwrap_or(true) };
         if is_done && is_ours {
-            self.count("resume");
+            self.actions.count("resume");
         }
         Ok(is_done)
     }

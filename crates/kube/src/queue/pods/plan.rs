@@ -4,11 +4,12 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::clock::{Clock as _, SystemClock};
 
-use super::gate;
-use super::record::{Batch, Batches, MAX_PODS, Phase, Record, owner_checksum};
-use super::snapshot::{Pod, Snapshot};
+use super::record::{Batch, Batches, Phase, Record, owner_checksum};
+use super::snapshot::{Pod, Snapshot, learn_successes};
 use crate::common::error::Error;
 use crate::ledger::holds::{self, is_waiting};
+use crate::model::group::{GroupSize, MAX_PODS};
+use crate::model::marks::is_gated;
 use crate::model::object::Object;
 use crate::model::usage::{Amounts, growth, raise};
 use crate::model::workload::Workload;
@@ -20,7 +21,7 @@ pub(super) type Demands = BTreeMap<PodSet, Result<Demand, String>>;
 
 impl Snapshot<'_> {
     pub(super) fn group_size(&self) -> usize {
-        let mut size = gate::GroupSize::default();
+        let mut size = GroupSize::default();
         self.pods.values().filter(|pod| !pod.object.is_terminating()).for_each(|pod| size.note(&pod.object));
         size.get()
     }
@@ -38,18 +39,18 @@ impl Snapshot<'_> {
     /// The number of pods that the group lacks.
     fn missing(&self, record: &Record) -> usize {
         let strays = self.unbatched(record).into_iter().map(|pod| &pod.object);
-        let strays = strays.filter(|pod| !gate::is_gated(pod) && !pod.is_terminating());
+        let strays = strays.filter(|pod| !is_gated(pod) && !pod.is_terminating());
         self.group_size().saturating_sub(self.running(record).chain(strays).count() + record.succeeded)
     }
 
     /// The pods that the owners of a waiting group will not create again.
     async fn succeeded_earlier(&self) -> Result<usize, Error> {
-        let gated = self.pods.values().filter(|pod| gate::is_gated(&pod.object));
+        let gated = self.pods.values().filter(|pod| is_gated(&pod.object));
         let owners: BTreeSet<_> = gated.filter_map(|pod| Some(&pod.object.controller()?.uid)).collect();
         if owners.is_empty() || self.group_size() == 1 {
             return Ok(0);
         }
-        let finished = self.gang.pods_with("status.phase=Succeeded").await?;
+        let finished = self.gang.objects.pods_with("status.phase=Succeeded").await?;
         Ok(finished
             .iter()
             .filter(|pod| {
@@ -59,7 +60,7 @@ impl Snapshot<'_> {
     }
 
     pub(super) async fn plan(&self, record: &mut Record) -> Result<Demands, Error> {
-        self.gang.learn_successes(record, |uid| self.pods.contains_key(uid)).await?;
+        learn_successes(self.gang, record, |uid| self.pods.contains_key(uid)).await?;
         self.note_departures(record)?;
         self.follow_group(record);
         self.revoke(record).await?;
@@ -95,7 +96,7 @@ impl Snapshot<'_> {
         }
         for batch in record.batches.iter_mut().filter(|batch| !batch.is_waiting()) {
             let gone: Vec<_> = batch.pods.extract_if(.., |uid| !self.pods.contains_key(uid)).collect();
-            let succeeded = gone.iter().filter(|uid| self.gang.gangs.ended.has_succeeded(uid)).count();
+            let succeeded = gone.iter().filter(|uid| self.gang.queue.ended.has_succeeded(uid)).count();
             record.succeeded += succeeded;
             if succeeded > 0 || self.members(batch).iter().all(|pod| pod.is_ready()) {
                 batch.ready_by_ms = None;
@@ -121,10 +122,10 @@ impl Snapshot<'_> {
         if record.owners.is_empty() {
             record.owners = self.running(record).map(owner_checksum).collect();
         }
-        let waits = |pod: &Pod| gate::is_gated(&pod.object) && !record.excludes(&pod.object);
+        let waits = |pod: &Pod| is_gated(&pod.object) && !record.excludes(&pod.object);
         let is_stuck = self.missing(record) > 0 && self.pods.values().any(waits);
         record.whole_by_ms =
-            record.whole_by_ms.or(self.gang.ready_by_ms(record.timeouts)).filter(|_| is_stuck);
+            record.whole_by_ms.or(self.gang.queue.config.ready_by_ms(record.timeouts)).filter(|_| is_stuck);
     }
 
     fn reason_to_revoke(&self, batch: &Batch, whole_by_ms: Option<u64>) -> Option<&'static str> {
@@ -158,7 +159,7 @@ impl Snapshot<'_> {
         };
         if self.missing(record) > 0 || self.group_size() == 1 && !record.batches.iter().any(is_firm) {
             for owner in owners.into_values() {
-                record.suspended.extend(self.gang.top_owner(owner).await?);
+                record.suspended.extend(self.owners.top_owner(owner).await?);
             }
         }
         record.stopped_at_ms = SystemClock.now_ms();
@@ -178,7 +179,7 @@ impl Snapshot<'_> {
         let size = if self.serves(record) { 1 } else { self.missing(record).max(1) };
         let waits = |pod: &Pod| {
             let is_held_back = !record.suspended.is_empty() || record.excludes(&pod.object);
-            gate::is_gated(&pod.object) && !pod.object.is_terminating() && pod.has_claims && !is_held_back
+            is_gated(&pod.object) && !pod.object.is_terminating() && pod.has_claims && !is_held_back
         };
         let waiting: BTreeSet<_> =
             self.pods.iter().filter(|(_, pod)| waits(pod)).map(|(uid, _)| uid).collect();
@@ -211,7 +212,11 @@ impl Snapshot<'_> {
         let (hold, pod_set) =
             (self.holds.get(&record.batches[position].number), self.pod_set(&record.batches[position]).ok());
         if let Some(pod_set) = pod_set.as_ref().filter(|it| !demands.contains_key(it)) {
-            let demand = self.gang.or_blocked(pod_set, Box::pin(pod_set.demand(self.gang.kube)).await)?;
+            let demand = self.gang.queue.blocked.or_blocked(
+                self.gang.id,
+                pod_set,
+                Box::pin(self.gang.queue.resolver.demand(pod_set)).await,
+            )?;
             demands.insert(pod_set.clone(), demand);
         }
         let mut granted = None;
@@ -219,8 +224,8 @@ impl Snapshot<'_> {
             && pod_set.service.is_some()
             && !is_waiting(hold)
         {
-            let demand = Box::pin(pod_set.granted_demand(self.gang.kube, hold)).await;
-            granted = self.gang.or_blocked(pod_set, demand)?.ok();
+            let demand = Box::pin(self.gang.queue.resolver.granted_demand(pod_set, hold)).await;
+            granted = self.gang.queue.blocked.or_blocked(self.gang.id, pod_set, demand)?.ok();
         }
         let demand = granted.as_ref().or(pod_set.and_then(|pod_set| demands[&pod_set].as_ref().ok()));
         let record = &mut **record;
@@ -235,8 +240,12 @@ impl Snapshot<'_> {
             (batch.phase, batch.has_hold, batch.gpu_type) =
                 (Phase::Granted, hold.is_some(), demand.gpu_type(hold));
             batch.epoch = self.listed.epoch_id;
-            batch.ready_by_ms =
-                self.gang.ready_by_ms(record.timeouts).filter(|_| batch.has_hold && batch.pods.len() > 1);
+            batch.ready_by_ms = self
+                .gang
+                .queue
+                .config
+                .ready_by_ms(record.timeouts)
+                .filter(|_| batch.has_hold && batch.pods.len() > 1);
         }
         Ok(())
     }

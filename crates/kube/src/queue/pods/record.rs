@@ -7,12 +7,9 @@ use serde::{Deserialize, Serialize};
 use super::owner::Suspendable;
 use crate::model::object::Object;
 use crate::model::workload::Workload;
-use crate::queue::lease::Stored;
+use crate::queue::lease::LeaseRecord;
 
-/// A record with a batch for each fits the 256 KiB of an object's annotations.
-pub(super) const MAX_PODS: usize = 1_000;
-
-pub(super) type Record = Stored<Batches>;
+pub(super) type Record = LeaseRecord<Batches>;
 
 #[derive(Clone, Default, PartialEq, Serialize, Deserialize)]
 #[serde(default)]

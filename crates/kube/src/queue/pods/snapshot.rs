@@ -4,18 +4,19 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_client::v1;
 
+use super::owner::Owners;
 use super::record::{Batch, Record};
 use crate::common::error::Error;
 use crate::ledger::holds::{self, is_waiting};
-use crate::model::marks;
-use crate::model::node_filter::Eligible;
+use crate::model::node_filter::NodeFilter;
 use crate::model::object::Object;
 use crate::model::usage::{self, Amounts};
 use crate::model::workload::Workload;
-use crate::queue::demand::PodSet;
+use crate::queue::demand::{PodSet, share};
+use crate::queue::gang::Gang;
 use crate::queue::holds::{is_preempted, restores, run_stop_ms};
-use crate::queue::terms::{Terms, has_open_type};
-use crate::queue::{Gang, PREEMPTED, RUN_OVER};
+use crate::queue::terms::Terms;
+use crate::queue::{PREEMPTED, RUN_OVER};
 
 /// A pod's own deadline starts only on its node.
 const SCHEDULING_MS: u64 = 600_000;
@@ -30,6 +31,7 @@ pub(super) struct Pod {
 /// The state of a gang, read while its record did not change.
 pub(super) struct Snapshot<'a> {
     pub gang: &'a Gang<'a>,
+    pub owners: Owners<'a>,
     pub listed: v1::ListHoldsResponse,
     /// By the number of their batch.
     pub holds: BTreeMap<u64, v1::Hold>,
@@ -38,46 +40,46 @@ pub(super) struct Snapshot<'a> {
     pub scope: Option<String>,
 }
 
-impl Gang<'_> {
-    /// The watch may lag behind a list that lacks a pod of the record.
-    pub(super) async fn learn_successes(
-        &self,
-        record: &Record,
-        is_listed: impl Fn(&String) -> bool,
-    ) -> Result<(), Error> {
-        let mut granted =
-            record.batches.iter().filter(|batch| !batch.is_waiting()).flat_map(|batch| &batch.pods);
-        if granted.any(|uid| !is_listed(uid) && self.gangs.ended.get(uid).is_none()) {
-            self.pods_with("status.phase=Succeeded")
-                .await?
-                .iter()
-                .for_each(|pod| self.gangs.ended.insert(pod));
-        }
-        Ok(())
+/// The watch may lag behind a list that lacks a pod of the record.
+pub(super) async fn learn_successes(
+    gang: &Gang<'_>,
+    record: &Record,
+    is_listed: impl Fn(&String) -> bool,
+) -> Result<(), Error> {
+    let mut granted = record.batches.iter().filter(|batch| !batch.is_waiting()).flat_map(|batch| &batch.pods);
+    if granted.any(|uid| !is_listed(uid) && gang.queue.ended.get(uid).is_none()) {
+        gang.objects
+            .pods_with("status.phase=Succeeded")
+            .await?
+            .iter()
+            .for_each(|pod| gang.queue.ended.insert(pod));
     }
+    Ok(())
 }
 
 impl<'a> Snapshot<'a> {
     pub(super) async fn read(gang: &'a Gang<'a>) -> Result<Option<(Self, Record)>, Error> {
-        let record: Record = gang.load().await?.unwrap_or_default();
-        let (listed, scope, mut pods) = (gang.holds().await?, gang.scope().await?, BTreeMap::new());
-        for object in gang.pods().await? {
-            let (size, has_claims) = gang.kube.stored_size(&object).await?;
+        let record: Record = gang.records.load().await?.unwrap_or_default();
+        let (listed, scope, mut pods) =
+            (gang.holds.list().await?, gang.objects.scope().await?, BTreeMap::new());
+        for object in gang.objects.pods().await? {
+            let (size, has_claims) = gang.queue.claims.stored_size(&object).await?;
             pods.insert(object.metadata.uid.clone(), Pod { object, size, has_claims });
         }
         let numbers: BTreeMap<_, _> = record
             .batches
             .iter()
-            .map(|it| (gang.attempt_key(&record.unique(it.number)), it.number))
+            .map(|it| (gang.holds.attempt_key(&record.unique(it.number)), it.number))
             .collect();
         let holds = listed
             .holds
             .iter()
             .filter_map(|hold| Some((*numbers.get(restores(hold).unwrap_or(&hold.key))?, hold.clone())))
             .collect();
-        let again: Record = gang.load().await?.unwrap_or_default();
+        let owners = Owners { objects: &gang.objects, records: &gang.records, actions: &gang.queue.actions };
+        let again: Record = gang.records.load().await?.unwrap_or_default();
         Ok((again.version() == record.version())
-            .then_some((Self { gang, listed, holds, pods, scope }, record)))
+            .then_some((Self { gang, owners, listed, holds, pods, scope }, record)))
     }
 
     pub(super) fn members(&self, batch: &Batch) -> Vec<&Object> {
@@ -102,11 +104,15 @@ impl<'a> Snapshot<'a> {
     }
 
     pub(super) fn usage(&self, batch: &Batch) -> Result<Amounts, Error> {
-        let (kube, mut total) = (self.gang.kube, Amounts::new());
+        let (queue, mut total) = (self.gang.queue, Amounts::new());
         for pod in batch.pods.iter().filter_map(|uid| self.pods.get(uid)) {
             usage::add(
                 &mut total,
-                marks::share(kube, &kube.gpu_types.select(pod.size.clone(), batch.gpu_type.as_ref()), 1)?,
+                share(
+                    &queue.catalog,
+                    &queue.config.gpu_types.select(pod.size.clone(), batch.gpu_type.as_ref()),
+                    1,
+                )?,
             );
         }
         Ok(total)
@@ -116,14 +122,15 @@ impl<'a> Snapshot<'a> {
     pub(super) fn needed(&self, batch: &Batch, hold: &v1::Hold) -> Result<Amounts, Error> {
         let (mut needed, mut unknown) = (self.usage(batch)?, holds::amounts(hold)?);
         let is_sized = batch.pods.iter().all(|uid| self.pods[uid].has_claims);
-        unknown.retain(|name, _| !is_sized || !self.gang.kube.catalog.is_capacity(name));
+        unknown.retain(|name, _| !is_sized || !self.gang.queue.catalog.is_capacity(name));
         needed.append(&mut unknown);
         Ok(needed)
     }
 
     pub(super) fn pod_set(&self, batch: &Batch) -> Result<PodSet, String> {
-        let (kube, members, mut sizes) = (self.gang.kube, self.members(batch), BTreeMap::new());
-        let stated = members.iter().map(|pod| Terms::read(kube, &pod.metadata.annotations, pod));
+        let (gpu_types, members, mut sizes) =
+            (&self.gang.queue.config.gpu_types, self.members(batch), BTreeMap::new());
+        let stated = members.iter().map(|pod| Terms::read(gpu_types, &pod.metadata.annotations, pod));
         let mut stated = stated.collect::<Result<BTreeSet<_>, _>>()?;
         // A launcher need not name GPU types.
         let terms = stated.pop_last().unwrap_or_default();
@@ -143,10 +150,10 @@ impl<'a> Snapshot<'a> {
             sizes,
             nodes: members
                 .iter()
-                .filter(|pod| has_open_type(kube, pod))
-                .map(|pod| Eligible::of(kube, pod))
+                .filter(|pod| gpu_types.is_open_for(pod))
+                .map(|pod| NodeFilter::of(gpu_types, pod))
                 .collect(),
-            service: members.first().filter(|_| may_leave).map(|pod| Workload::of_plain(kube, pod)),
+            service: members.first().filter(|_| may_leave).map(|pod| Workload::of_plain(gpu_types, pod)),
             terms: Terms { run_ms, is_lasting, ..terms },
         })
     }

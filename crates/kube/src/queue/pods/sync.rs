@@ -10,67 +10,65 @@ use quorate_client::v1;
 use serde_json::{Value, json};
 
 use super::gate;
+use super::outage::ungate_replacements;
 use super::plan::Demands;
-use super::record::{Batch, MAX_PODS, Phase, Record};
+use super::record::{Batch, Phase, Record};
 use super::snapshot::{Pod, Snapshot};
-use crate::accounting::standby::{self, Taken};
+use crate::accounting::standby::{self, TakeOutcome};
 use crate::common::error::Error;
 use crate::ledger::holds;
+use crate::model::group::{MAX_PODS, stated_group};
+use crate::model::marks::{STATUS, booking, is_gated};
 use crate::model::object::Object;
 use crate::model::usage::{self, growth};
 use crate::model::workload::{OWNER, Workload};
 use crate::queue::blocked::BLOCKED_RESYNC;
-use crate::queue::demand::Enqueued;
+use crate::queue::gang::Gang;
 use crate::queue::holds::is_preempted;
 use crate::queue::objects::{PODS, State};
-use crate::queue::terms::{self, STATUS};
+use crate::queue::requests::EnqueueOutcome;
 use crate::queue::{
-    AGAIN, Gang, Next, PREEMPTED, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, until_first,
+    AGAIN, Next, PREEMPTED, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, terms, until_first,
 };
 
 const CONCURRENT_WRITES: usize = 16;
 /// How long an empty record remembers timeouts, for the pods that an owner creates next.
 const TIMEOUT_MEMORY_MS: u64 = 600_000;
 
-impl Gang<'_> {
-    pub(in crate::queue) async fn step_pods(&self) -> Result<Next, Error> {
-        if self.kube.settings.fails_open && self.gangs.is_outage.load(Ordering::Relaxed) {
-            // The poll of the ledger wakes all gangs after the outage.
-            return Box::pin(self.ungate_replacements()).await;
-        }
-        let Some((now, before)) = Box::pin(Snapshot::read(self)).await? else { return Ok(AGAIN) };
-        // No failure may hold up the rest: a tenant's objects can refuse patches, and a locked quota refuses force.
-        let (mut outcome, mut record) = (Box::pin(now.bill(&before)).await, before.clone());
-        let demands = Box::pin(now.plan(&mut record)).await?;
-        if *record != *before && !self.store(&mut record).await? {
-            return Ok(AGAIN);
-        }
-        match Box::pin(now.restore(&record)).await {
-            Ok(true) => return Ok(AGAIN),
-            restored => outcome = outcome.and(restored.map(drop)),
-        }
-        let settled = Box::pin(now.settle(&record)).await;
-        let may_lack_standby =
-            matches!(&settled, Err(error @ (Error::Ledger(_) | Error::Later(_))) if error.is_transient());
-        outcome = outcome.and(settled);
-        for batch in &record.batches {
-            outcome = outcome.and(Box::pin(now.follow_grant(&record, batch)).await);
-        }
-        outcome = outcome.and(Box::pin(now.follow_unbatched(&record)).await);
-        // A replacement that queued without its predecessor's standby would preempt needlessly.
-        let taken = if may_lack_standby {
-            Ok(AGAIN)
-        } else {
-            Box::pin(now.take_standbys(&mut record, &demands)).await
-        };
-        let delay = match taken {
-            Ok(None) => Box::pin(now.queue(&mut record, demands)).await,
-            taken => taken,
-        };
-        let next = Box::pin(now.follow_owners(&mut record)).await;
-        outcome?;
-        Ok(next?.into_iter().chain(delay?).min())
+pub(in crate::queue) async fn step_pods(gang: &Gang<'_>) -> Result<Next, Error> {
+    if gang.queue.config.fails_open && gang.queue.is_outage.load(Ordering::Relaxed) {
+        // The poll of the ledger wakes all gangs after the outage.
+        return Box::pin(ungate_replacements(gang)).await;
     }
+    let Some((now, before)) = Box::pin(Snapshot::read(gang)).await? else { return Ok(AGAIN) };
+    // No failure may hold up the rest: a tenant's objects can refuse patches, and a locked quota refuses force.
+    let (mut outcome, mut record) = (Box::pin(now.bill(&before)).await, before.clone());
+    let demands = Box::pin(now.plan(&mut record)).await?;
+    if *record != *before && !gang.records.store(&mut record).await? {
+        return Ok(AGAIN);
+    }
+    match Box::pin(now.restore(&record)).await {
+        Ok(true) => return Ok(AGAIN),
+        restored => outcome = outcome.and(restored.map(drop)),
+    }
+    let settled = Box::pin(now.settle(&record)).await;
+    let may_lack_standby =
+        matches!(&settled, Err(error @ (Error::Ledger(_) | Error::Later(_))) if error.is_transient());
+    outcome = outcome.and(settled);
+    for batch in &record.batches {
+        outcome = outcome.and(Box::pin(now.follow_grant(&record, batch)).await);
+    }
+    outcome = outcome.and(Box::pin(now.follow_unbatched(&record)).await);
+    // A replacement that queued without its predecessor's standby would preempt needlessly.
+    let taken =
+        if may_lack_standby { Ok(AGAIN) } else { Box::pin(now.take_standbys(&mut record, &demands)).await };
+    let delay = match taken {
+        Ok(None) => Box::pin(now.queue(&mut record, demands)).await,
+        taken => taken,
+    };
+    let next = Box::pin(now.follow_owners(&mut record)).await;
+    outcome?;
+    Ok(next?.into_iter().chain(delay?).min())
 }
 
 impl Snapshot<'_> {
@@ -78,18 +76,18 @@ impl Snapshot<'_> {
     async fn bill(&self, record: &Record) -> Result<(), Error> {
         let has_run = |uid: &String| {
             self.pods.get(uid).is_some_and(|pod| !pod.object.spec.node_name.is_empty())
-                || self.gang.gangs.ended.get(uid).is_some_and(|it| it.was_scheduled)
+                || self.gang.queue.ended.get(uid).is_some_and(|it| it.was_scheduled)
         };
         for batch in &record.batches {
             if let Some(hold) = self.holds.get(&batch.number)
                 && batch.pods.iter().any(has_run)
             {
-                self.gang.start_cost(hold).await?;
+                self.gang.holds.start_cost(hold).await?;
             }
         }
         for hold in &self.listed.holds {
-            if self.gang.is_forced(hold) && self.pods.keys().any(has_run) {
-                self.gang.start_cost(hold).await?;
+            if self.gang.holds.is_forced(hold) && self.pods.keys().any(has_run) {
+                self.gang.holds.start_cost(hold).await?;
             }
         }
         Ok(())
@@ -100,17 +98,22 @@ impl Snapshot<'_> {
         let (epoch, mut restored) = (self.listed.epoch_id, record.clone());
         for batch in restored.batches.iter_mut().filter(|batch| self.has_lost(batch)) {
             let (key, terms) =
-                (self.gang.restored_key(&record.unique(batch.number), epoch), self.pod_set(batch));
+                (self.gang.holds.restored_key(&record.unique(batch.number), epoch), self.pod_set(batch));
             let terms = terms.map(|pod_set| pod_set.terms).unwrap_or_default();
-            let hold = self.gang.restore(key, self.scope.as_ref(), self.usage(batch)?, terms).await?;
+            let hold =
+                self.gang.requests.restore(key, self.scope.as_ref(), self.usage(batch)?, terms).await?;
             (batch.has_hold, batch.epoch) = (hold.is_some(), epoch);
         }
-        if *restored == **record { Ok(false) } else { self.gang.store(&mut restored).await.map(|_| true) }
+        if *restored == **record {
+            Ok(false)
+        } else {
+            self.gang.records.store(&mut restored).await.map(|_| true)
+        }
     }
 
     /// Also counts the pods that have lost their gate or their record without a grant.
     async fn settle(&self, record: &Record) -> Result<(), Error> {
-        let strays = self.unbatched(record).into_iter().filter(|pod| !gate::is_gated(&pod.object));
+        let strays = self.unbatched(record).into_iter().filter(|pod| !is_gated(&pod.object));
         let strays =
             Batch { pods: strays.map(|pod| pod.object.metadata.uid.clone()).collect(), ..Batch::default() };
         let (mut uncovered, mut owned) = (self.usage(&strays)?, BTreeSet::new());
@@ -128,10 +131,11 @@ impl Snapshot<'_> {
         let is_lost = |hold_id| self.holds.values().all(|known| known.hold_id != hold_id);
         if self.listed.holds.iter().any(|hold| hold.overdue && is_lost(hold.hold_id)) {
             for pod in self.members(&strays) {
-                self.gang.delete(pod, true).await?;
+                self.gang.objects.delete(pod, true).await?;
             }
         }
         self.gang
+            .holds
             .settle_other_holds(
                 &self.listed,
                 |hold| owned.contains(&hold.hold_id),
@@ -147,11 +151,12 @@ impl Snapshot<'_> {
         // Only a replica can start outside its booking.
         let is_of_use = hold.lasting || !terms::is_draw(hold);
         if let Some(workload) = record.workload.as_ref().filter(|_| batch.has_vacancy && is_of_use)
-            && Box::pin(self.gang.kube.keep_room(workload, std::slice::from_ref(hold), &needed)).await?
+            && Box::pin(self.gang.queue.standbys.keep_room(workload, std::slice::from_ref(hold), &needed))
+                .await?
         {
             return Ok(());
         }
-        self.gang.trim(hold, &needed).await.map(drop)
+        self.gang.holds.trim(hold, &needed).await.map(drop)
     }
 
     /// Gives the workload's standbys to its waiting batches. `None` if those have to queue.
@@ -169,13 +174,13 @@ impl Snapshot<'_> {
             let Some(demand) = demand.filter(|it| !it.is_empty() && it.terms.booking_id == 0) else {
                 continue;
             };
-            let mut standbys = self.gang.kube.list_standbys(&job).await?.holds;
+            let mut standbys = self.gang.queue.standbys.list(&job).await?.holds;
             standbys.retain(standby::is_usable);
             if standbys.is_empty() {
                 break;
             }
             if self.is_of_another_run(record, &standbys[0]) {
-                return self.gang.kube.release_standbys(&standbys[..1]).await.map(|()| AGAIN);
+                return self.gang.queue.standbys.release(&standbys[..1]).await.map(|()| AGAIN);
             }
             let fits = demand.fits_into(&holds::total(&standbys)?);
             // The rest of a group's room is about to come free.
@@ -186,24 +191,24 @@ impl Snapshot<'_> {
                 spent = (fits || !is_short).then_some(batch.number);
                 break;
             }
-            let key = self.gang.attempt_key(&record.unique(batch.number));
-            match Box::pin(self.gang.take_room(key, demand, &standbys)).await? {
-                Taken::Swapped(Enqueued::KeySpent(_)) => {
+            let key = self.gang.holds.attempt_key(&record.unique(batch.number));
+            match Box::pin(self.gang.requests.take_room(key, demand, &standbys)).await? {
+                TakeOutcome::Swapped(EnqueueOutcome::KeySpent(_)) => {
                     spent = Some(batch.number);
                     break;
                 }
-                Taken::Short(denial) => {
+                TakeOutcome::Short(denial) => {
                     is_short = true;
                     let detail =
                         format!("it has the room of a smaller pod, and waits for the rest: {denial}");
                     self.show(batch, State::Queued, &detail).await?;
                 }
-                Taken::Swapped(Enqueued::Done) | Taken::Released => has_taken = true,
+                TakeOutcome::Swapped(EnqueueOutcome::Done) | TakeOutcome::Released => has_taken = true,
             }
         }
         if let Some(number) = spent {
             record.batches.retain(|batch| batch.number != number);
-            self.gang.store(record).await?;
+            self.gang.records.store(record).await?;
         }
         Ok(if has_taken || spent.is_some() { AGAIN } else { is_short.then_some(RECHECK) })
     }
@@ -233,7 +238,10 @@ impl Snapshot<'_> {
                 for pod in members {
                     if !is_left_to_owner || pod.is_terminating() {
                         outcome = outcome.and(
-                            self.gang.delete(pod, hold.map_or(reason == RUN_OVER, |it| it.overdue)).await,
+                            self.gang
+                                .objects
+                                .delete(pod, hold.map_or(reason == RUN_OVER, |it| it.overdue))
+                                .await,
                         );
                     }
                 }
@@ -244,7 +252,7 @@ impl Snapshot<'_> {
                 self.show(batch, State::Stopping, &format!("{PREEMPTED}, with notice until {end}")).await
             }
             (_, Some(hold)) => {
-                let is_booked = |pod: &&Object| terms::booking(&pod.metadata.annotations) != Ok(0);
+                let is_booked = |pod: &&Object| booking(&pod.metadata.annotations) != Ok(0);
                 let is_outside = !terms::is_draw(hold) && members.iter().any(is_booked);
                 let note = if is_outside { ", outside its booking" } else { "" };
                 self.show(batch, State::Admitted, &format!("it draws on hold {}{note}", hold.hold_id)).await
@@ -258,15 +266,15 @@ impl Snapshot<'_> {
         let size = self.group_size();
         let is_unstarted = size > 1 && record.batches.is_empty() && record.suspended.is_empty();
         if let Some(workload) = record.workload.as_ref().filter(|it| is_unstarted && it.is_service())
-            && let Some(replicas) = Box::pin(self.gang.kube.need(workload)).await?.too_few
+            && let Some(replicas) = Box::pin(self.gang.queue.standbys.shortfall(workload)).await?.too_few
         {
             let all = Batch { pods: self.pods.keys().cloned().collect(), ..Batch::default() };
             let detail = format!("its group has the size {size}, but only {replicas} replicas");
             return self.show(&all, State::Blocked, &detail).await;
         }
         for Pod { object: pod, has_claims, .. } in self.unbatched(record) {
-            let status = match gate::group(pod) {
-                _ if !gate::is_gated(pod) || !record.suspended.is_empty() => continue,
+            let status = match stated_group(pod) {
+                _ if !is_gated(pod) || !record.suspended.is_empty() => continue,
                 _ if !has_claims => "Submitted: it waits for its ResourceClaims".to_owned(),
                 Ok(Some((name, _))) if record.excludes(pod) => {
                     format!("Submitted: it waits for the end of another run of the group {name}")
@@ -299,27 +307,32 @@ impl Snapshot<'_> {
                     (State::Queued, format!("behind an equal pod{reasons}"), BLOCKED_RESYNC)
                 }
                 (Ok((_, pod_set)), Some(hold)) => {
-                    let Some(explanation) = self.gang.explain(hold.hold_id).await? else { return Ok(AGAIN) };
+                    let Some(explanation) = self.gang.holds.explain(hold.hold_id).await? else {
+                        return Ok(AGAIN);
+                    };
                     explained.insert(pod_set, explanation.reasons.clone());
                     (State::Queued, explanation.text(), explanation.refresh_delay())
                 }
                 (Ok((demand, _)), None) if demand.is_empty() => return Ok(AGAIN),
                 // Reclaiming would be needless.
-                (Ok((demand, _)), None) if leaving > 0 && !self.gang.fits_now(&demand).await => {
+                (Ok((demand, _)), None) if leaving > 0 && !self.gang.requests.fits_now(&demand).await => {
                     leaving = leaving.saturating_sub(batch.pods.len());
                     (State::Queued, "it waits for the room of a terminating pod".to_owned(), RECHECK)
                 }
                 (Ok((demand, pod_set)), None) => {
-                    let key = self.gang.attempt_key(&record.unique(batch.number));
+                    let key = self.gang.holds.attempt_key(&record.unique(batch.number));
                     let asked =
-                        Box::pin(self.gang.enqueue(key, &demand)).await.and_then(|asked| match asked {
-                            Enqueued::Done => Ok(()),
-                            Enqueued::KeySpent(rejection) => {
-                                spent.push(batch.number);
-                                rejection.map_or(Ok(()), Err)
-                            }
-                        });
-                    let Err(problem) = self.gang.or_blocked(&pod_set, asked)? else {
+                        Box::pin(self.gang.requests.enqueue(key, &demand)).await.and_then(
+                            |asked| match asked {
+                                EnqueueOutcome::Done => Ok(()),
+                                EnqueueOutcome::KeySpent(rejection) => {
+                                    spent.push(batch.number);
+                                    rejection.map_or(Ok(()), Err)
+                                }
+                            },
+                        );
+                    let Err(problem) = self.gang.queue.blocked.or_blocked(self.gang.id, &pod_set, asked)?
+                    else {
                         delays.push(Duration::ZERO);
                         continue;
                     };
@@ -349,7 +362,7 @@ impl Snapshot<'_> {
         }
         if !spent.is_empty() {
             record.batches.retain(|batch| !spent.contains(&batch.number));
-            self.gang.store(record).await?;
+            self.gang.records.store(record).await?;
         }
         outcome.map(|()| delays.into_iter().min())
     }
@@ -360,13 +373,13 @@ impl Snapshot<'_> {
             record.batches.iter().find(|it| it.is_revoked()).map(|it| &it.phase)
         {
             for owner in &record.suspended {
-                self.gang.suspend(owner, reason).await?;
+                self.owners.suspend(owner, reason).await?;
             }
             return Ok(Some(RECHECK));
         }
         if let Some(owner) = record.suspended.pop_first() {
-            if self.gang.resume(&owner).await? {
-                self.gang.store(record).await?;
+            if self.owners.resume(&owner).await? {
+                self.gang.records.store(record).await?;
             }
             return Ok(AGAIN);
         }
@@ -376,7 +389,7 @@ impl Snapshot<'_> {
             {
                 return Ok(Some(RESYNC));
             }
-            return Ok(if record.version().is_none() || self.gang.delete_record(record).await? {
+            return Ok(if record.version().is_none() || self.gang.records.delete(record).await? {
                 None
             } else {
                 AGAIN
@@ -393,14 +406,14 @@ impl Snapshot<'_> {
         for pods in members.chunks(CONCURRENT_WRITES) {
             let mut writes = Vec::new();
             for pod in pods {
-                let spec =
-                    (state == State::Admitted && gate::is_gated(pod)).then(|| self.gang.ungating(pod, batch));
+                let spec = (state == State::Admitted && is_gated(pod))
+                    .then(|| gate::ungating(&self.gang.queue.config.gpu_types, pod, batch));
                 writes.push(self.set_status(pod, &status, spec));
             }
             outcomes.extend(join_all(writes).await);
         }
         if let Some(Ok(true)) = outcomes.first() {
-            self.gang.publish(&PODS, &members[0].metadata, state, detail).await?;
+            self.gang.objects.publish(&PODS, &members[0].metadata, state, detail).await?;
         }
         outcomes.into_iter().try_for_each(|outcome| outcome.map(drop))
     }
@@ -416,9 +429,9 @@ impl Snapshot<'_> {
         if let Some(spec) = &ungating {
             patch["spec"] = spec.clone();
         }
-        let has_changed = self.gang.patch(&PODS.resource(), &pod.metadata, patch).await?;
+        let has_changed = self.gang.objects.patch(&PODS.resource(), &pod.metadata, patch).await?;
         if has_changed && ungating.is_some() {
-            self.gang.count("ungate");
+            self.gang.queue.actions.count("ungate");
         }
         Ok(has_changed)
     }
