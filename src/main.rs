@@ -8,8 +8,8 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use quorate::cli;
-use quorate::cli::Command;
+use quorate_cli as cli;
+use quorate_cli::Command;
 use quorate_base::clock::{Clock, SystemClock};
 use quorate_base::net::{Net, TcpNet};
 use quorate_base::rng::SystemRng;

@@ -13,12 +13,12 @@ use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::watch_request::Start;
 use quorate::client::v1::watch_response::Item;
 use quorate::client::{Client, ClientOptions, new_request_id, v1};
-use quorate::clock::SystemClock;
-use quorate::config::{ClientSettings, Config, LogSettings, Member, PeerSettings, RaftSettings};
-use quorate::net::TcpNet;
-use quorate::rng::SystemRng;
-use quorate::server;
-use quorate::store::rocks::RocksStore;
+use quorate_base::clock::SystemClock;
+use quorate_config::{ClientSettings, Config, LogSettings, Member, PeerSettings, RaftSettings};
+use quorate_base::net::TcpNet;
+use quorate_base::rng::SystemRng;
+use quorate_server::server;
+use quorate_store::rocks::RocksStore;
 use tokio::sync::oneshot;
 use tokio::time::Instant;
 

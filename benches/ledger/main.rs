@@ -24,7 +24,7 @@ mod tree;
 
 use std::time::Duration;
 
-use quorate::ledger::tree::ChildPolicy;
+use quorate_ledger::tree::ChildPolicy;
 
 use crate::tree::Tree;
 

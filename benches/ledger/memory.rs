@@ -4,13 +4,13 @@
 use std::process::Command;
 use std::sync::Arc;
 
-use quorate::ledger::hold::HoldLine;
-use quorate::ledger::quota::Terms;
-use quorate::ledger::resource::ResourceId;
-use quorate::ledger::rows::Row;
-use quorate::ledger::scope::{Account, ScopeId};
-use quorate::ledger::tree::TreeRules;
-use quorate::ledger::{Amount, Hold, Limit, Name, Policy, Quota, State};
+use quorate_ledger::hold::HoldLine;
+use quorate_ledger::tree::Terms;
+use quorate_ledger::tree::ResourceId;
+use quorate_ledger::state::Row;
+use quorate_ledger::tree::{Account, ScopeId};
+use quorate_ledger::tree::TreeRules;
+use quorate_ledger::{Amount, Hold, Limit, Name, Policy, Quota, State};
 
 use crate::tree::{RESOURCE, teams_of};
 

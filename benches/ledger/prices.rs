@@ -2,7 +2,7 @@
 
 use std::cell::Cell;
 
-use quorate::codec::command::Message;
+use quorate_codec::command::Message;
 use quorate::proto::v1;
 
 use crate::over_time::{CALLS, Ledger, median_ratio, one, user};

@@ -3,10 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate::ledger::command::{CreateScope, Line, Mode, NewLimit, NewPolicy, Release, Reserve, SetQuota};
-use quorate::ledger::request::CAPACITY;
-use quorate::ledger::tree::ChildPolicy;
-use quorate::ledger::{Applied, Command, Granted, Name, Path, Request, RequestId, State, apply};
+use quorate_ledger::command::{CreateScope, Line, Mode, NewLimit, NewPolicy, Release, Reserve, SetQuota};
+use quorate_ledger::value::CAPACITY;
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::{Applied, Command, Granted, Name, Path, Request, RequestId, State};
+use quorate_ledger::apply::apply;
 use rustix::time::{ClockId, clock_gettime};
 
 pub const RESOURCE: &str = "concurrent_gpus";

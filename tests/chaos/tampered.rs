@@ -3,11 +3,12 @@
 use std::collections::BTreeMap;
 
 use quorate::client::{new_request_id, request_time_ms, v1};
-use quorate::codec::batch::fingerprint;
-use quorate::codec::digest::StateDigest;
-use quorate::codec::{batch, block, event, rejection};
-use quorate::ledger;
-use quorate::ledger::{Command, Granted, Request, RequestId, State};
+use quorate_codec::batch::fingerprint;
+use quorate_codec::digest::StateDigest;
+use quorate_codec::batch;
+use quorate_codec::{block, event, rejection};
+use quorate_ledger as ledger;
+use quorate_ledger::{Command, Granted, Request, RequestId, State};
 use uuid::Uuid;
 
 use crate::history::{Answer, Seen, Told, create_scope, line, release, reserve, set_quota};
@@ -42,7 +43,7 @@ fn right() -> Whole {
         let request = request(id, command);
         let time = request_time_ms(id);
         let commands = batch::commands(std::slice::from_ref(&request));
-        let mut applied = ledger::apply(&mut state, time, std::slice::from_ref(&request));
+        let mut applied = ledger::apply::apply(&mut state, time, std::slice::from_ref(&request));
         let outcome = applied.outcomes.pop().expect("one outcome");
         let verdict = outcome.verdict.map(|grant| grant.what);
         let verdict = verdict.map_err(|rejection| rejection::encode(&rejection));

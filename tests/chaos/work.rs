@@ -8,7 +8,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 use std::time::Duration;
 
 use quorate::client::{Client, ClientOptions, new_request_id};
-use quorate::ledger::{Command, Granted, HoldId};
+use quorate_ledger::{Command, Granted, HoldId};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::JoinSet;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use futures_util::future::join_all;
 use quorate::client::{Client, new_request_id, v1};
-use quorate::clock::{Clock as _, SystemClock};
+use quorate_base::clock::{Clock as _, SystemClock};
 use quorate_ledger::value::{Calendar, Every};
 use serde_json::Value;
 use tokio::process::Command;

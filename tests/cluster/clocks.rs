@@ -5,7 +5,7 @@ use std::assert_matches;
 use quorate::client::v1::event::Body;
 use quorate::client::v1::rejection::Reason;
 use quorate::client::{Client, ClientError, new_request_id, request_time_ms, v1};
-use quorate::ledger::RequestId;
+use quorate_ledger::RequestId;
 use uuid::Uuid;
 
 use crate::harness::{Cluster, Directory, Finished, Settings, eventually, run_under};

@@ -3,9 +3,9 @@
 use quorate::client::v1::event::Body;
 use quorate::client::v1::rejection::Reason;
 use quorate::client::{Client, v1};
-use quorate::codec::command;
-use quorate::codec::command::Message;
-use quorate::ledger::{Command, HoldId};
+use quorate_codec::command;
+use quorate_codec::command::Message;
+use quorate_ledger::{Command, HoldId};
 
 use crate::harness::{Cluster, Node, Settings, eventually};
 use crate::history::{History, all_events, amount, line, release, reserve, reserve_for};

@@ -4,9 +4,9 @@ use std::fs;
 use std::path::Path;
 
 use clap::Args;
-use quorate::cli::Global;
-use quorate::config::DevArgs;
-use quorate::ledger::version::NEWEST;
+use quorate_cli::Global;
+use quorate_config::DevArgs;
+use quorate_ledger::value::version::NEWEST;
 
 use crate::harness::{Cluster, Directory, Finished, Node, Port, Process, Settings, eventually, run};
 

@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorate::cli::plan_to_document;
+use quorate_cli::plan_to_document;
 use quorate::proto::v1;
 
 use crate::command_line::Shell;
@@ -134,7 +134,7 @@ async fn with_tools_pyyaml_reads_what_we_write_as_we_mean_it() {
     let scope = v1::PlannedScope { labels: Some(labels.clone()), ..Default::default() };
     let plan = v1::Plan { scopes: vec![scope], ..Default::default() };
     let (directory, text) = (Directory::new(), plan_to_document(&plan).expect("YAML"));
-    assert_eq!(quorate::cli::plan_from_document(&text), Ok(plan));
+    assert_eq!(quorate_cli::plan_from_document(&text), Ok(plan));
     let file = directory.path().join("plan.yaml");
     fs::write(&file, text).expect("written");
     let script = "import json, sys, yaml; print(json.dumps(yaml.safe_load(open(sys.argv[1], 'rb'))))";

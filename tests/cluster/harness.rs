@@ -18,7 +18,7 @@ use std::time::Duration;
 
 use quorate::client::v1::NodeStatus;
 use quorate::client::{Client, ClientOptions, channel_settings, v1};
-use quorate::ledger::version::{NEWEST, OLDEST, Version};
+use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
 use tokio::sync::{Semaphore, SemaphorePermit};
 use tokio::time::Instant;
 use tonic::transport::Channel;
@@ -670,7 +670,7 @@ fn telling_end(log: &str) -> String {
 #[test]
 fn the_end_of_a_log_tells_more_than_that_others_are_away() {
     let line = |number: usize, what: &str| format!("2026-01-02T03:04:05.{number:06}Z {what}\n");
-    let mut log = line(0, " INFO quorate::server: started");
+    let mut log = line(0, " INFO quorate_server::server: started");
     log.extend((1..500).map(|number| line(number, " WARN openraft::core::heartbeat::worker: failed")));
     let end = telling_end(&log);
     assert_eq!(end.lines().count(), 11);

@@ -11,11 +11,11 @@ use std::sync::{Arc, Mutex};
 use quorate::client::v1::batch_command::Command as BatchCommand;
 use quorate::client::v1::batch_result::Result as Part;
 use quorate::client::{Client, ClientError, new_request_id, request_id_of, v1};
-use quorate::codec::batch::fingerprint;
-use quorate::codec::command;
-use quorate::codec::command::Message;
-use quorate::ledger;
-use quorate::ledger::{Command, Fingerprint, Granted, HoldId};
+use quorate_codec::batch::fingerprint;
+use quorate_codec::command;
+use quorate_codec::command::Message;
+use quorate_ledger as ledger;
+use quorate_ledger::{Command, Fingerprint, Granted, HoldId};
 use tonic_types::StatusExt as _;
 use uuid::Uuid;
 

@@ -1,7 +1,7 @@
 //! What comes to the ports of a node and is no call, or a call without a message: it does no harm.
 
 use quorate::client::channel_settings;
-use quorate::ledger::version::NEWEST;
+use quorate_ledger::value::version::NEWEST;
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};

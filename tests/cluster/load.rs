@@ -7,7 +7,7 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
 use quorate::client::{Client, new_request_id};
-use quorate::ledger::{Command, Granted, HoldId};
+use quorate_ledger::{Command, Granted, HoldId};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::task::JoinSet;

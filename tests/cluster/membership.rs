@@ -7,11 +7,11 @@ use openraft::{EntryPayload, Membership};
 use quorate::client::v1::OperationKind::{AddNode, PromoteNode, RemoveNode};
 use quorate::client::v1::event::Body;
 use quorate::client::{Client, ClientError};
-use quorate::raft::Log;
-use quorate::raft::types::{Entry, LogId, Vote};
-use quorate::raft::wire::decode_member;
-use quorate::store::Store as _;
-use quorate::store::rocks::RocksStore;
+use quorate_engine::raft::Log;
+use quorate_engine::raft::types::{Entry, LogId, Vote};
+use quorate_engine::raft::wire::decode_member;
+use quorate_store::Store as _;
+use quorate_store::rocks::RocksStore;
 use tonic::Code;
 
 use crate::harness::{Cluster, Node, Settings, eventually};

@@ -1,6 +1,6 @@
 //! Commands whose arithmetic would overflow are refused, and the cluster goes on serving.
 
-use quorate::ledger::version::{NEWEST, Version};
+use quorate_ledger::value::version::{NEWEST, Version};
 use serde_json::Value;
 
 use crate::command_line::Shell;

@@ -5,7 +5,7 @@ use std::time::Duration;
 
 use quorate::client::v1::ledger_client::LedgerClient;
 use quorate::client::{ACTOR_KEY, Client, ClientOptions, REASON_KEY, channel_settings, new_request_id, v1};
-use quorate::ledger::Command;
+use quorate_ledger::Command;
 use tokio::task::JoinSet;
 use tokio::time::{Instant, sleep};
 use tonic::metadata::MetadataValue;

@@ -1,8 +1,8 @@
 //! The past is the same on every node, whatever became of the node since.
 
 use quorate::client::{Read, v1};
-use quorate::codec::{event, view};
-use quorate::ledger::{ResourceId, State};
+use quorate_codec::{event, view};
+use quorate_ledger::{ResourceId, State};
 
 use crate::behind::{PROGRESS, leave_behind};
 use crate::harness::{Cluster, Node, Settings};
@@ -35,8 +35,8 @@ fn folded(events: &[v1::Event]) -> Vec<Vec<v1::Quota>> {
     all
 }
 
-fn name() -> quorate::ledger::Name {
-    quorate::ledger::Name::parse(load::RESOURCE).expect("a name")
+fn name() -> quorate_ledger::Name {
+    quorate_ledger::Name::parse(load::RESOURCE).expect("a name")
 }
 
 /// Asks every node how it was then, at revisions all over its history.

@@ -5,11 +5,11 @@ use std::path::PathBuf;
 
 use quorate::client::v1::batch_command::Command;
 use quorate::client::{new_request_id, v1};
-use quorate::codec::{block, keys, local};
-use quorate::projection;
+use quorate_codec::{block, keys, local};
+use quorate_engine::projection;
 use quorate::proto::storage::v1 as storage;
-use quorate::store::rocks::RocksStore;
-use quorate::store::{Batch, Space, Store as _};
+use quorate_store::rocks::RocksStore;
+use quorate_store::{Batch, Space, Store as _};
 
 use crate::command_line::Shell;
 use crate::harness::{Cluster, Node, eventually};
@@ -161,7 +161,7 @@ async fn events_that_were_let_go_are_gone_from_every_disk_and_the_rest_is_proven
 }
 
 /// Writes to the store of a node that does not run.
-async fn tamper(node: &Node, change: impl FnOnce(&dyn quorate::store::StateStore, &mut Batch)) {
+async fn tamper(node: &Node, change: impl FnOnce(&dyn quorate_store::StateStore, &mut Batch)) {
     let opened = RocksStore::new(node.data_dir.clone()).open().expect("the store opens");
     let mut batch = Batch::default();
     change(&*opened.state, &mut batch);
@@ -170,7 +170,7 @@ async fn tamper(node: &Node, change: impl FnOnce(&dyn quorate::store::StateStore
 }
 
 /// Says that somebody else asked for the third event.
-fn change_an_event(store: &dyn quorate::store::StateStore, batch: &mut Batch) {
+fn change_an_event(store: &dyn quorate_store::StateStore, batch: &mut Batch) {
     let (key, value) =
         store.last(Space::Events, &keys::block(0), &keys::block(4)).expect("read").expect("a block");
     let mut events = block::in_full(&value).and_then(|block| block::decode(&block)).expect("a block");

@@ -1,7 +1,7 @@
 //! Many clients at once ask for the same.
 
 use futures_util::future::join_all;
-use quorate::ledger::{Command, Granted};
+use quorate_ledger::{Command, Granted};
 use rand::rngs::StdRng;
 use rand::{RngExt as _, SeedableRng as _};
 

@@ -6,7 +6,7 @@ use futures_util::future::join_all;
 use quorate::client::v1;
 use quorate::client::v1::query_client::QueryClient;
 use quorate::client::v1::read::Kind;
-use quorate::ledger::Granted;
+use quorate_ledger::Granted;
 use tonic::Code;
 
 use crate::harness::{Cluster, Node, eventually};

@@ -5,9 +5,10 @@ use std::fs;
 use std::path::PathBuf;
 
 use quorate::client::{new_request_id, v1};
-use quorate::codec::command::encode;
-use quorate::ledger::version::{NEWEST, UpgradeCluster};
-use quorate::ledger::{Command, Name};
+use quorate_codec::command::encode;
+use quorate_ledger::value::version::NEWEST;
+use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::{Command, Name};
 
 use crate::behind::{PROGRESS, SMALL_LOG, leave_behind};
 use crate::command_line::Shell;

@@ -15,11 +15,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use prost::Message as _;
 use quorate::client::v1;
 use quorate::client::v1::event::Body;
-use quorate::codec::digest::StateDigest;
-use quorate::codec::{batch, block, event, rejection};
-use quorate::ledger;
-use quorate::ledger::State;
-use quorate::ledger::epoch::EpochCause;
+use quorate_codec::digest::StateDigest;
+use quorate_codec::batch;
+use quorate_codec::{block, event, rejection};
+use quorate_ledger as ledger;
+use quorate_ledger::State;
+use quorate_ledger::event::EpochCause;
 use rust_decimal::Decimal;
 use uuid::Uuid;
 
@@ -69,7 +70,7 @@ impl Witness {
                 let events = vec![self.state.start_epoch(stamp.time, epoch_id, EpochCause::Recovery)];
                 ledger::Applied { events, outcomes: Vec::new() }
             }
-            _ => ledger::apply(&mut self.state, stamp, &requests),
+            _ => ledger::apply::apply(&mut self.state, stamp, &requests),
         };
         let position = event::Position { term: first.raft_term, index: first.raft_index };
         let commands = batch::commands(&requests);

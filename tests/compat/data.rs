@@ -2,7 +2,7 @@
 
 use std::fs;
 
-use quorate::ledger::version::NEWEST;
+use quorate_ledger::value::version::NEWEST;
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::runtime::Runtime;

@@ -5,7 +5,7 @@ use std::collections::BTreeMap;
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind};
 use prost_types::FileDescriptorSet;
-use quorate::ledger::version::NEWEST;
+use quorate_ledger::value::version::NEWEST;
 use quorate::proto::v1;
 
 use crate::BASELINE_PROTOS;

@@ -5,17 +5,18 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use prost::Message as _;
-use quorate::codec::command::Message;
-use quorate::codec::keys::FORMAT;
-use quorate::codec::{batch, command, event, local, verdict};
-use quorate::ledger::export::export;
-use quorate::ledger::{Command, RequestId, State};
+use quorate_codec::command::Message;
+use quorate_codec::keys::FORMAT;
+use quorate_codec::batch;
+use quorate_codec::{command, event, local, verdict};
+use quorate_ledger::query::export;
+use quorate_ledger::{Command, RequestId, State};
 use quorate::proto::peer::v1 as peer;
 use quorate::proto::storage::v1 as storage;
 use quorate::proto::v1;
-use quorate::raft::identity::Identity;
-use quorate::raft::types::{LogId, Vote};
-use quorate::raft::wire;
+use quorate_engine::raft::identity::Identity;
+use quorate_engine::raft::types::{LogId, Vote};
+use quorate_engine::raft::wire;
 
 use super::TARGETS;
 use super::drive::{GENERATED, corpus, folder, is_new};
@@ -462,13 +463,13 @@ fn commands(sequences: &[Vec<u8>]) -> Vec<Vec<u8>> {
                             .encode_to_vec(),
                     )
                 }
-                Command::ApplyPlan(plan) => of_kind(2, quorate::codec::plan::encode(plan).encode_to_vec()),
+                Command::ApplyPlan(plan) => of_kind(2, quorate_codec::plan::encode(plan).encode_to_vec()),
                 command => one_command(command::encode(command)),
             });
         }
     }
     let plan = export(&State::default(), None);
-    inputs.push(of_kind(2, quorate::codec::plan::encode(&plan).encode_to_vec()));
+    inputs.push(of_kind(2, quorate_codec::plan::encode(&plan).encode_to_vec()));
     // Each kind of command, whatever the harness has seen of it.
     inputs.sort_by_key(Vec::len);
     inputs

@@ -1,4 +1,4 @@
-//! The simulated cluster: nodes that run `quorate::server::run` on simulated disks, and what can be done
+//! The simulated cluster: nodes that run `quorate_server::server::run` on simulated disks, and what can be done
 //! to them.
 
 use std::cell::{Cell, RefCell};
@@ -10,11 +10,12 @@ use std::time::{Duration, UNIX_EPOCH};
 
 use futures_util::future::LocalBoxFuture;
 use quorate::client::v1;
-use quorate::codec::{keys, local};
-use quorate::config::{ClientSettings, Config, LogSettings, PeerSettings, RaftSettings};
-use quorate::store::simulated::{Defect, Disk, SimulatedStore};
-use quorate::store::{Space, Store as _};
-use quorate::{config, server};
+use quorate_codec::{keys, local};
+use quorate_config::{ClientSettings, Config, LogSettings, PeerSettings, RaftSettings};
+use quorate_store::simulated::{Defect, Disk, SimulatedStore};
+use quorate_store::{Space, Store as _};
+use quorate_config as config;
+use quorate_server::server;
 use tokio::task::JoinSet;
 use turmoil::Sim;
 
@@ -134,7 +135,7 @@ pub struct Cluster {
 impl Cluster {
     /// Nodes that are about to start.
     pub fn new(seed: u64, shape: &Shape) -> Self {
-        quorate::raft::runtime::seed_this_thread(seed);
+        quorate_engine::raft::runtime::seed_this_thread(seed);
         let (fastest, slowest) = shape.latency;
         let sim = turmoil::Builder::new()
             .rng_seed(seed)

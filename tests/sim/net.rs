@@ -10,9 +10,9 @@ use std::time::Duration;
 
 use hyper_util::rt::TokioIo;
 use quorate::client::channel_settings;
-use quorate::clock::Clock;
-use quorate::net::{Connection, Listener, Net};
-use quorate::rng::Rng;
+use quorate_base::clock::Clock;
+use quorate_base::net::{Connection, Listener, Net};
+use quorate_base::rng::Rng;
 use rand::rngs::SmallRng;
 use rand::{Rng as _, SeedableRng as _};
 use tokio::io::{AsyncRead, ReadBuf};

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate::client::v1::{NodeStatus, Role};
 use quorate::client::{Client, ClientOptions};
-use quorate::ledger::version::{NEWEST, OLDEST, Version};
+use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
 use tokio::time::sleep;
 
 use crate::archive::Archive;

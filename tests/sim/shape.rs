@@ -3,7 +3,7 @@
 
 use std::time::Duration;
 
-use quorate::config::RaftSettings;
+use quorate_config::RaftSettings;
 use rand::rngs::SmallRng;
 use rand::seq::SliceRandom as _;
 use rand::{RngExt as _, SeedableRng as _};

@@ -8,8 +8,8 @@ use quorate::client::v1::event::Body;
 use quorate::client::v1::get_history_request::Of;
 use quorate::client::v1::rejection::Reason;
 use quorate::client::v1::{Event, GetDenialsRequest, GetHistoryRequest, ListHoldersRequest, QuotaName};
-use quorate::codec::view;
-use quorate::ledger::{ResourceKind, State};
+use quorate_codec::view;
+use quorate_ledger::{ResourceKind, State};
 use rust_decimal::Decimal;
 use tokio::time::{Duration, Instant, sleep};
 

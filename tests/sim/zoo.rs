@@ -7,7 +7,7 @@ use std::time::Duration;
 use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::*;
 use quorate::client::{Client, ClientError, ClientOptions, number_commands, numbered_request_id};
-use quorate::ledger::version::{NEWEST, Version};
+use quorate_ledger::value::version::{NEWEST, Version};
 use rand::rngs::SmallRng;
 use rand::{RngExt as _, SeedableRng as _};
 use tokio::time::{sleep, timeout};

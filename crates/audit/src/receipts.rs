@@ -64,7 +64,7 @@ impl Receipts {
         for charge in attached {
             let (id, revision) = (charge.receipt.id, state.revision_of_hold(charge.receipt.id));
             let refunds =
-                |it: &&Event| it.body.itemization().and_then(|it| it.refunded.as_ref()?.charge) == Some(id);
+                |it: &&Event| it.details.refunded.as_ref().and_then(|refunded| refunded.charge) == Some(id);
             if revision.is_some_and(|revision| revision < first) {
                 self.unchecked.update(|count| count + 1);
             } else if !self.contains(&record(charge)).map_err(spooling)?
@@ -76,7 +76,7 @@ impl Receipts {
                 ));
             }
         }
-        for event in events.iter().filter(|it| matches!(it.body, Body::Consumed(_) | Body::Annotated(_))) {
+        for event in events.iter().filter(|it| matches!(it.body, Body::Consumed(_)) || it.details.receipt.is_some()) {
             if let Some(charge) = state.plain_charge_id(event.revision).and_then(|id| event.charge(id)) {
                 self.spool.write_all(&record(&charge)).map_err(spooling)?;
                 self.count += 1;

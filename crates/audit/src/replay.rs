@@ -155,13 +155,11 @@ impl fmt::Debug for Replay {
 
 impl Replay {
     /// Goes on from a state.
-    #[doc(hidden)]
     pub fn after(state: State) -> Self {
         Self { state, ..Self::default() }
     }
 
     /// Replaces its state, before it has taken any event.
-    #[doc(hidden)]
     pub fn resume(&mut self, state: State) {
         self.state = state;
     }

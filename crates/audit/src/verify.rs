@@ -67,7 +67,6 @@ pub fn verify(
 }
 
 /// Also counts the refunds whose receipts are unchecked, since their charges precede the export.
-#[doc(hidden)]
 pub fn verify_with_receipts(
     reader: impl BufRead,
     keys: &[NoteVerifier],
@@ -92,7 +91,6 @@ pub fn follow(
     follow_to_trailer(reader, keys, follow).map(|(report, _)| report)
 }
 
-#[doc(hidden)]
 pub fn follow_to_trailer(
     reader: impl BufRead,
     keys: &[NoteVerifier],

@@ -77,7 +77,6 @@ impl BenchError {
     }
 
     /// Says what was being done with a file or a process.
-    #[doc(hidden)]
     pub fn machine(what: &'static str, path: impl Into<PathBuf>) -> impl FnOnce(io::Error) -> Self {
         let path = path.into();
         move |source| Self::Machine { what, path, source }

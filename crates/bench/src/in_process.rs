@@ -8,7 +8,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_client::{new_request_id, numbered_request_id, request_time_ms};
-use quorate_ledger::command::{CreateScope, Line, Mode, NewLimit, NewPolicy, Reserve, SetQuota};
+use quorate_ledger::command::{Action, CreateScope, Line, Mode, NewLimit, NewPolicy, Reserve, SetQuota};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::{Command, Labels, Name, Path, Rejection, Request, RequestId, State, apply};
 use tokio::time::Instant;
@@ -141,7 +141,7 @@ impl<'a> Rules<'a> {
                 effective_at: None,
                 if_version: None,
             };
-            for command in [Command::CreateScope(create), Command::SetQuota(Box::new(quota))] {
+            for command in [Command::from(Action::CreateScope(create)), Command::from(Action::SetQuota(Box::new(quota)))] {
                 let request = self.request(command)?;
                 if self.decide(&[request]).done == 0 {
                     let problem = "the rules refuse it".to_owned();
@@ -199,6 +199,6 @@ impl<'a> Rules<'a> {
         };
         let reserve = Reserve::with(vec![line], Mode::Strict, false, ttl.map(milliseconds), tags);
         let reserve = reserve.map_err(impossible)?;
-        self.request(Command::Reserve(reserve))
+        self.request(Command::from(Action::Reserve(reserve)))
     }
 }

@@ -451,7 +451,6 @@ impl Work {
     }
 
     /// Whether the result depends on what is reserved. Failover reserves only to probe for a leader.
-    #[doc(hidden)]
     pub fn has_workload(&self) -> bool {
         !matches!(self, Self::Lease | Self::Read { .. } | Self::Memory | Self::Failover { .. })
     }

@@ -38,7 +38,6 @@ use self::render::progress;
 use self::verbs::capacity::run;
 
 /// Writes an error of the program to standard error, without its unprintable characters.
-#[doc(hidden)]
 pub fn print_error(message: &str) {
     // There is nowhere left to say it when this cannot be written.
     drop(writeln!(std::io::stderr(), "error: {}", escape::lines(message)));

@@ -8,17 +8,16 @@ use bytes::Bytes;
 use prost::Message as _;
 use prost::encoding::{encode_varint, encoded_len_varint};
 use quorate_ledger::apply::{RefusedClock, Stamp, TOGETHER};
-use quorate_ledger::command::{MAX_BATCH, Reserve};
+use quorate_ledger::command::{Action, MAX_BATCH};
 use quorate_ledger::{Command, Fingerprint, Name, Request, RequestId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 use smallvec::SmallVec;
 
 use super::command::Logged;
-use super::familiar::Familiar;
 use super::fields::{Fields, Writer};
 use super::sha256::sha256;
-use super::{Corrupt, array, command, packed, required};
+use super::{Corrupt, array, command, idempotency, packed, required};
 
 const WHAT: &str = "a batch of the log";
 
@@ -39,7 +38,7 @@ pub fn fingerprint(command: &Command) -> Fingerprint {
 
 #[inline]
 fn may_need_acknowledgement(command: &Command) -> bool {
-    matches!(command.unkeyed(), Command::ReserveShared(_) | Command::Conditional(_))
+    matches!(&command.action, Action::Reserve(reserve) if reserve.wait_ms.is_some())
 }
 
 /// The fingerprint of a command in its canonical encoding. It leaves out attached receipts and the demand for an
@@ -152,12 +151,12 @@ fn begin(request: &Request) -> (Vec<u8>, Range<usize>) {
 
 /// The field of a request with its command. Its digest is the fingerprint.
 fn write_command(bytes: &mut Vec<u8>, command: &Command) {
-    match command.unkeyed() {
-        Command::Reserve(reserve) if reserve.job.is_none() => {
-            let key = if let Command::Keyed(keyed) = command { keyed.key().as_str() } else { "" };
+    match command::plain_reserve(command) {
+        Some(reserve) => {
+            let key = idempotency::text_of(command);
             Writer(bytes).message(ONE, |bytes| command::write_plain_reserve(bytes, reserve, key));
         }
-        _ => Writer(bytes).fields(&with_command(command::encode_logged(command))),
+        None => Writer(bytes).fields(&with_command(command::encode_logged(command))),
     }
 }
 
@@ -238,7 +237,7 @@ pub struct Decoded<'a> {
 
 /// What a log entry says.
 pub fn decode(bytes: &[u8]) -> Result<Decoded<'_>, Corrupt> {
-    let mut reader = Reader::open(bytes, None)?;
+    let mut reader = Reader::open(bytes)?;
     let mut all = Decoded { stamp: reader.part.stamp, requests: Vec::new(), commands: Vec::new() };
     loop {
         all.requests.append(&mut reader.part.requests);
@@ -261,7 +260,7 @@ pub struct Reader<'a> {
 
 impl<'a> Reader<'a> {
     /// At the first part, which has no requests if the entry has none.
-    pub fn open(bytes: &'a [u8], _: Option<&'a mut Familiar<Reserve>>) -> Result<Self, Corrupt> {
+    pub fn open(bytes: &'a [u8]) -> Result<Self, Corrupt> {
         let mut stamp = Stamp::from(0);
         let (mut refused_clock, mut refused_node) = (None, 0);
         // Not too few, as most are: what is not used of it costs nothing. And not too many when few of them are large.

@@ -1,6 +1,6 @@
 //! What prices add to events and to the state.
 
-use quorate_ledger::event::Itemization;
+use quorate_ledger::event::EventDetails;
 use quorate_ledger::money::{
     Billing, BillingLine, Charged, CostKey, Costing, CreditPayment, HOUR, LineItem, PriceEntry, PriceKey,
     PriceStep, Reported,
@@ -143,7 +143,7 @@ pub(super) fn decode_entry(row: storage::PriceEntryRow, decimals: Decimals<'_>) 
     Ok(Row::PriceEntry(key, row.number, PriceEntry { labels, steps }))
 }
 
-pub(super) fn encode_itemization(itemization: &Itemization) -> v1::Itemization {
+pub(super) fn encode_itemization(details: &EventDetails) -> v1::Itemization {
     let item = |&LineItem { key, quantity, unit_price, cost }| v1::LineItem {
         scope_id: key.scope.0,
         priced_id: key.priced.0,
@@ -158,21 +158,21 @@ pub(super) fn encode_itemization(itemization: &Itemization) -> v1::Itemization {
         amount: number::write(amount),
     };
     v1::Itemization {
-        items: itemization.items.iter().map(item).collect(),
-        payments: itemization.payments.iter().map(payment).collect(),
-        hold_id: itemization.actual_of.unwrap_or_default(),
-        spent_at_ms: itemization.spent_at.unwrap_or_default(),
-        basis: itemization.basis as i32,
-        reported: itemization
+        items: details.items.iter().map(item).collect(),
+        payments: details.payments.iter().map(payment).collect(),
+        hold_id: details.actual_of.unwrap_or_default(),
+        spent_at_ms: details.spent_at.unwrap_or_default(),
+        basis: details.basis as i32,
+        reported: details
             .reported
             .as_ref()
             .map(|it| v1::ReportedCost { base: number::write(it.base), markup: number::write(it.markup) }),
-        receipt: itemization.receipt.as_ref().map(|it| charge::encode_receipt(it).into()),
-        refund: itemization.refunded.as_ref().map(|it| charge::encode_refund(it).into()),
+        receipt: details.receipt.as_ref().map(|it| charge::encode_receipt(it).into()),
+        refund: details.refunded.as_ref().map(|it| charge::encode_refund(it).into()),
     }
 }
 
-pub(super) fn decode_itemization(message: &v1::Itemization) -> Result<Itemization, Corrupt> {
+pub(super) fn decode_itemization(message: &v1::Itemization) -> Result<EventDetails, Corrupt> {
     let item = |item: &v1::LineItem| {
         Ok(LineItem {
             key: cost_key(item.scope_id, item.priced_id, item.budget_id),
@@ -194,16 +194,15 @@ pub(super) fn decode_itemization(message: &v1::Itemization) -> Result<Itemizatio
             markup: decode_number(&it.markup)?,
         }))
     };
-    Ok(Itemization {
-        exceptions: None,
+    Ok(EventDetails {
         items: message.items.iter().map(item).collect::<Result<_, Corrupt>>()?,
         payments: message.payments.iter().map(payment).collect::<Result<_, Corrupt>>()?,
         actual_of: Some(message.hold_id).filter(|id| *id > 0),
-        scheduled: None,
         reported: message.reported.as_ref().map(reported).transpose()?,
         basis: charge::decode_basis(message.basis)?,
         receipt: message.receipt.as_deref().map(charge::decode_receipt).transpose()?,
         refunded: message.refund.as_deref().map(charge::decode_refund).transpose()?,
         spent_at: Some(message.spent_at_ms).filter(|ms| *ms > 0),
+..EventDetails::default()
     })
 }

@@ -1,11 +1,11 @@
 //! Credits as commands, events, rows and views.
 
-use quorate_ledger::command::{AddCredit, AmendCredit, Amendment, CreditName};
+use quorate_ledger::command::{Action, AddCredit, AmendCredit, Amendment, CreditName};
 use quorate_ledger::event::{CreditChange, CreditEvent};
 use quorate_ledger::money::{Credit, CreditKind, CreditTerms, Ending, Phase};
 use quorate_ledger::state::Row;
 use quorate_ledger::tree::CreditMeter;
-use quorate_ledger::{Body, Command, Malformed, ResourceId, ScopeId, State};
+use quorate_ledger::{Body, Malformed, ResourceId, ScopeId, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body as Message;
@@ -21,7 +21,7 @@ fn credit_name(scope: &str, resource: &str, credit: &str) -> Result<CreditName, 
     CreditName::new(path("scope", scope)?, name("resource", resource)?, credit)
 }
 
-pub(crate) fn decode_add(message: &v1::AddCreditRequest) -> Result<Command, Malformed> {
+pub(crate) fn decode_add(message: &v1::AddCreditRequest) -> Result<Action, Malformed> {
     let command = AddCredit {
         credit: credit_name(&message.scope, &message.resource, &message.name)?,
         amount: number::parse("amount", &message.amount)?,
@@ -32,7 +32,7 @@ pub(crate) fn decode_add(message: &v1::AddCreditRequest) -> Result<Command, Malf
     if message.discount {
         command.into_discount()
     } else {
-        command.checked().map(Box::new).map(Command::AddCredit)
+        command.checked().map(Box::new).map(Action::AddCredit)
     }
 }
 
@@ -50,8 +50,8 @@ pub(crate) fn encode_add(command: &AddCredit) -> v1::AddCreditRequest {
     }
 }
 
-pub(crate) fn decode_void(message: &v1::VoidCreditRequest) -> Result<Command, Malformed> {
-    credit_name(&message.scope, &message.resource, &message.name).map(Box::new).map(Command::VoidCredit)
+pub(crate) fn decode_void(message: &v1::VoidCreditRequest) -> Result<Action, Malformed> {
+    credit_name(&message.scope, &message.resource, &message.name).map(Box::new).map(Action::VoidCredit)
 }
 
 pub(crate) fn encode_void(CreditName { scope, resource, name }: &CreditName) -> v1::VoidCreditRequest {
@@ -63,7 +63,7 @@ pub(crate) fn encode_void(CreditName { scope, resource, name }: &CreditName) -> 
     }
 }
 
-pub(crate) fn decode_amend(message: &v1::AmendCreditRequest) -> Result<Command, Malformed> {
+pub(crate) fn decode_amend(message: &v1::AmendCreditRequest) -> Result<Action, Malformed> {
     let change = match (message.until_ms, message.never_expires, message.void_amount.as_str()) {
         (1.., false, "") | (0, true, "") => Amendment::Extend(time(message.until_ms)),
         (0, false, amount) if !amount.is_empty() => Amendment::Reduce(number::parse("void_amount", amount)?),
@@ -75,7 +75,7 @@ pub(crate) fn decode_amend(message: &v1::AmendCreditRequest) -> Result<Command, 
         }
     };
     let credit = credit_name(&message.scope, &message.resource, &message.name)?;
-    AmendCredit::new(credit, change).map(Box::new).map(Command::AmendCredit)
+    AmendCredit::new(credit, change).map(Box::new).map(Action::AmendCredit)
 }
 
 pub(crate) fn encode_amend(command: &AmendCredit) -> v1::AmendCreditRequest {

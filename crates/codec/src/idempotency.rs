@@ -1,6 +1,6 @@
 //! Idempotency keys: their hash, and where they stand in the messages of commands.
 
-use quorate_ledger::command::{ByHoldKey, Keyed};
+use quorate_ledger::command::{Action, HoldRef, IdempotencyKey};
 pub use quorate_ledger::retry::MAX_KEY_BYTES;
 use quorate_ledger::retry::{Key, KeyHash};
 use quorate_ledger::{Command, Fingerprint, Malformed, Path};
@@ -23,11 +23,16 @@ fn hash(text: &str) -> KeyHash {
 
 /// A command under a key; without one if `text` is empty.
 pub fn keyed(text: &str, command: Command) -> Result<Command, Malformed> {
-    Keys { key: text.to_owned(), ..Keys::default() }.wrap(command)
+    Keys { key: text.to_owned(), ..Keys::default() }.add_to(command)
+}
+
+/// The text of a command's key; empty without one.
+#[inline]
+pub fn text_of(command: &Command) -> &str {
+    command.key.as_ref().map_or("", |idempotency| idempotency.key.as_str())
 }
 
 /// Reads the field `hold_scope` of a request; `None` unless the request finds its hold by name.
-#[doc(hidden)]
 pub fn scope_of_name(scope: &str, name: &str, hold_key: &str) -> Result<Option<Path>, Malformed> {
     match (scope, name, hold_key) {
         ("", "", _) => Ok(None),
@@ -67,30 +72,38 @@ impl Keys {
         Ok(Self { key, hold_key, hold_name, from_now_ms })
     }
 
-    pub(super) fn wrap(self, mut command: Command) -> Result<Command, Malformed> {
+    pub(super) fn add_to(self, mut command: Command) -> Result<Command, Malformed> {
         if !self.hold_key.is_empty() {
-            command =
-                Command::ByHoldKey(Box::new(ByHoldKey::new(key("hold_key", &self.hold_key)?, command)?));
+            replace_hold(&mut command, "hold_key", HoldRef::Key(key("hold_key", &self.hold_key)?))?;
         }
         if let Some((scope, name)) = self.hold_name {
-            command = Command::ByHoldKey(Box::new(ByHoldKey::named(scope, &name, command)?));
+            replace_hold(&mut command, "hold_name", HoldRef::named(scope, &name)?)?;
         }
         if self.key.is_empty() {
             return Ok(command);
         }
-        if let Command::Keyed(_) | Command::UpgradeCluster(_) = command {
+        if command.key.is_some() || matches!(command.action, Action::UpgradeCluster(_)) {
             return Err(Malformed::new("key", "cannot be given to this command"));
         }
         let (key, from_now_ms) = (key("key", &self.key)?, self.from_now_ms);
         let fingerprint =
             *fingerprint_as_meant(&command, from_now_ms).first_chunk().expect("a fingerprint is longer");
-        Ok(Command::Keyed(Box::new(Keyed { key, fingerprint, from_now_ms, command })))
+        Ok(Command { key: Some(Box::new(IdempotencyKey { key, fingerprint, from_now_ms })), ..command })
     }
+}
+
+fn replace_hold(command: &mut Command, field: &str, named: HoldRef) -> Result<(), Malformed> {
+    match &mut command.action {
+        Action::Settle(hold @ HoldRef::Id(0), _) => *hold = named,
+        Action::Settle(..) => return Err(Malformed::new(field, "is given together with hold_id; give one of them")),
+        _ => return Err(Malformed::new(field, "is for commands on a hold")),
+    }
+    Ok(())
 }
 
 /// Without the parts in which a repeat may differ.
 fn fingerprint_as_meant(command: &Command, from_now_ms: [u64; 2]) -> Fingerprint {
-    if matches!(command, Command::Reserve(reserve) if reserve.job.is_none()) {
+    if command::plain_reserve(command).is_some() {
         return fingerprint(command);
     }
     let mut meant = command::encode_logged(command);
@@ -110,22 +123,20 @@ fn fingerprint_as_meant(command: &Command, from_now_ms: [u64; 2]) -> Fingerprint
 // Each time in a command, with its name and the field that says how far from now it was meant.
 quorate_proto::relative_times!();
 
-pub(super) fn encode_keyed(keyed: &Keyed) -> Message {
-    let mut message = command::encode(&keyed.command);
-    keyed.key.as_str().clone_into(message.key_mut().expect("the command came with a key"));
-    times(&mut message).into_iter().zip(keyed.from_now_ms).for_each(|((.., from_now), ms)| *from_now = ms);
-    message
+pub(super) fn encode_key(message: &mut Message, idempotency: &IdempotencyKey) {
+    idempotency.key.as_str().clone_into(message.key_mut().expect("the command came with a key"));
+    times(message).into_iter().zip(idempotency.from_now_ms).for_each(|((.., from_now), ms)| *from_now = ms);
 }
 
-pub(super) fn encode_by_hold_key(by_key: &ByHoldKey) -> Message {
-    let mut message = command::encode(by_key.command());
+pub(super) fn encode_hold_ref(message: &mut Message, hold: &HoldRef) {
     let set =
         |field: Option<&mut String>, text: &str| text.clone_into(field.expect("it is a command on a hold"));
-    if let Some(scope) = by_key.scope() {
-        set(message.hold_scope_mut(), scope.as_str());
-        set(message.hold_name_mut(), by_key.key().as_str());
-    } else {
-        set(message.hold_key_mut(), by_key.key().as_str());
+    match hold {
+        HoldRef::Id(_) => {}
+        HoldRef::Key(key) => set(message.hold_key_mut(), key.as_str()),
+        HoldRef::Name(scope, name) => {
+            set(message.hold_scope_mut(), scope.as_str());
+            set(message.hold_name_mut(), name);
+        }
     }
-    message
 }

@@ -1,11 +1,11 @@
 //! Requests for more quota as commands, events, rows and views.
 
-use quorate_ledger::command::{ApproveIncrease, AskIncrease, DenyIncrease, RaiseEnd};
+use quorate_ledger::command::{Action, ApproveIncrease, AskIncrease, DenyIncrease, RaiseEnd};
 use quorate_ledger::event::IncreaseEvent;
 use quorate_ledger::state::PlacedIncrease;
 use quorate_ledger::tree::{CapSelector, Increase, IncreaseState, IncreaseTarget, Increases, Raise};
 use quorate_ledger::value::Every;
-use quorate_ledger::{Body, Command, LogTime, Malformed, Quota, ResourceId, ScopeId, State};
+use quorate_ledger::{Body, LogTime, Malformed, Quota, ResourceId, ScopeId, State};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 
@@ -45,7 +45,7 @@ pub fn encode_target(target: &IncreaseTarget) -> (String, String, bool) {
     }
 }
 
-pub(crate) fn decode_ask(message: &v1::AskIncreaseRequest) -> Result<Command, Malformed> {
+pub(crate) fn decode_ask(message: &v1::AskIncreaseRequest) -> Result<Action, Malformed> {
     let until = match (time(message.until_ms), message.lasting, message.until_period_end) {
         (time, false, false) => time.map(RaiseEnd::At),
         (None, true, false) => Some(RaiseEnd::Never),
@@ -65,7 +65,7 @@ pub(crate) fn decode_ask(message: &v1::AskIncreaseRequest) -> Result<Command, Ma
         until,
         reason: message.reason.as_str().into(),
     };
-    command.checked().map(Box::new).map(Command::AskIncrease)
+    command.checked().map(Box::new).map(Action::AskIncrease)
 }
 
 pub(crate) fn encode_ask(command: &AskIncrease) -> v1::AskIncreaseRequest {
@@ -85,7 +85,7 @@ pub(crate) fn encode_ask(command: &AskIncrease) -> v1::AskIncreaseRequest {
     }
 }
 
-pub(crate) fn decode_approve(message: &v1::ApproveIncreaseRequest) -> Result<Command, Malformed> {
+pub(crate) fn decode_approve(message: &v1::ApproveIncreaseRequest) -> Result<Action, Malformed> {
     let command = ApproveIncrease {
         id: message.increase_id,
         amount: given(&message.amount).map(|text| number::parse("amount", text)).transpose()?,
@@ -93,7 +93,7 @@ pub(crate) fn decode_approve(message: &v1::ApproveIncreaseRequest) -> Result<Com
         until: time(message.until_ms),
         reason: message.reason.as_str().into(),
     };
-    command.checked().map(Box::new).map(Command::ApproveIncrease)
+    command.checked().map(Box::new).map(Action::ApproveIncrease)
 }
 
 pub(crate) fn encode_approve(command: &ApproveIncrease) -> v1::ApproveIncreaseRequest {
@@ -107,8 +107,8 @@ pub(crate) fn encode_approve(command: &ApproveIncrease) -> v1::ApproveIncreaseRe
     }
 }
 
-pub(crate) fn decode_deny(message: &v1::DenyIncreaseRequest) -> Result<Command, Malformed> {
-    DenyIncrease::new(message.increase_id, &message.reason).map(Command::DenyIncrease)
+pub(crate) fn decode_deny(message: &v1::DenyIncreaseRequest) -> Result<Action, Malformed> {
+    DenyIncrease::new(message.increase_id, &message.reason).map(Action::DenyIncrease)
 }
 
 pub(crate) fn encode_deny(command: &DenyIncrease) -> v1::DenyIncreaseRequest {

@@ -1,10 +1,10 @@
 //! Customers and statements: their commands, events and stored form.
 
-use quorate_ledger::command::{CloseInvoices, EnableInvoices};
+use quorate_ledger::command::{Action, CloseInvoices, EnableInvoices};
 use quorate_ledger::event::InvoiceEvent;
 use quorate_ledger::money::{Article, Enrollment, MonthSums, Size, Statement, StatementNumber};
 use quorate_ledger::value::{Month, Window};
-use quorate_ledger::{Body, Command, Malformed, ScopeId};
+use quorate_ledger::{Body, Malformed, ScopeId};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body as Message;
 
@@ -27,11 +27,11 @@ pub fn month(text: &str) -> Result<Option<Month>, Malformed> {
     said(text).map(Month::parse).transpose().map_err(|problem| Malformed::new("month", problem))
 }
 
-pub(crate) fn decode_enable(message: &v1::EnableInvoicesRequest) -> Result<Command, Malformed> {
+pub(crate) fn decode_enable(message: &v1::EnableInvoicesRequest) -> Result<Action, Malformed> {
     let zone = decode_zone(&message.tz, &message.tz_rule).map_err(|problem| Malformed::new("tz", problem))?;
     let command =
         EnableInvoices { scope: path("scope", &message.scope)?, zone, each_child: message.each_child };
-    Ok(Command::EnableInvoices(Box::new(command)))
+    Ok(Action::EnableInvoices(Box::new(command)))
 }
 
 pub(crate) fn encode_enable(command: &EnableInvoices) -> v1::EnableInvoicesRequest {
@@ -39,9 +39,9 @@ pub(crate) fn encode_enable(command: &EnableInvoices) -> v1::EnableInvoicesReque
     v1::EnableInvoicesRequest { scope, each_child: command.each_child, tz, tz_rule, ..Default::default() }
 }
 
-pub(crate) fn decode_close(message: &v1::CloseInvoicesRequest) -> Result<Command, Malformed> {
+pub(crate) fn decode_close(message: &v1::CloseInvoicesRequest) -> Result<Action, Malformed> {
     let scope = said(&message.scope).map(|text| path("scope", text)).transpose()?;
-    Ok(Command::CloseInvoices(Box::new(CloseInvoices {
+    Ok(Action::CloseInvoices(Box::new(CloseInvoices {
         scope,
         through: month(&message.month)?,
         cursor: message.cursor(),

@@ -235,7 +235,6 @@ pub fn counted(revision: Revision) -> Vec<u8> {
 pub const COUNTED: (&[u8], &[u8]) = (&[0], &[1]);
 
 /// The prefix of the rows of principals.
-#[doc(hidden)]
 pub const PRINCIPALS: &[u8] = &[6, 0xFF, 4];
 
 /// At the first record of rows, and after the last.

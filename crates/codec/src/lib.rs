@@ -23,9 +23,7 @@ pub mod counted;
 pub mod credit;
 pub mod digest;
 pub mod event;
-pub mod familiar;
 pub mod fields;
-#[doc(hidden)]
 pub mod headroom;
 mod hold;
 pub mod idempotency;

@@ -38,12 +38,10 @@ pub fn pack(whole: &[u8]) -> Bytes {
 }
 
 /// A plain frame, for other tools too.
-#[doc(hidden)]
 pub fn compress(whole: &[u8]) -> Bytes {
     pack(whole).slice(1..)
 }
 
-#[doc(hidden)]
 pub fn decompress(what: &'static str, frame: &[u8], most: usize) -> Result<Vec<u8>, Corrupt> {
     if length_in(frame).is_none_or(|length| length > most) {
         return Err(Corrupt::new(what, "its header is not valid"));

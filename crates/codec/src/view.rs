@@ -52,7 +52,6 @@ pub fn quota_at(state: &State, scope: &Scope, resource: ResourceId, now: LogTime
 }
 
 /// The same for a reader that may view only some of the scopes above.
-#[doc(hidden)]
 pub fn quota_for(
     state: &State,
     scope: &Scope,
@@ -120,7 +119,6 @@ pub fn quota_for(
 }
 
 /// The part of a scope in a pool. The fair share would reveal the limit above to a reader that may not view it.
-#[doc(hidden)]
 pub fn share(
     state: &State,
     scope: ScopeId,
@@ -245,7 +243,6 @@ pub fn live_hold(state: &State, live: &PackedHold) -> v1::Hold {
 }
 
 /// A waiter as a hold in the state `WAITING`.
-#[doc(hidden)]
 pub fn waiter(state: &State, waiter: &Waiter) -> v1::Hold {
     let shown = |lines: &[HoldLine]| {
         lines.iter().map(|line| hold_line(state, line, &state.scope(line.scope).path)).collect()
@@ -283,7 +280,6 @@ pub fn waiter(state: &State, waiter: &Waiter) -> v1::Hold {
 }
 
 /// A waiter with its standing in the queue.
-#[doc(hidden)]
 pub fn queue_entry(state: &State, waiting: &Waiter, position: u64) -> v1::Waiter {
     v1::Waiter {
         hold: Some(waiter(state, waiting)),

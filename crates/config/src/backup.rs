@@ -11,7 +11,6 @@ const INTERVAL_MS: RangeInclusive<u64> = 1_000..=366 * 24 * 3_600_000;
 /// A schedule of backups.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct BackupSettings {
     /// A folder, or `s3://BUCKET/PREFIX`.
     pub destination: String,
@@ -43,7 +42,6 @@ fn default_keep() -> usize {
 
 impl BackupSettings {
     /// The bucket and the prefix of the keys; `None` for a folder.
-    #[doc(hidden)]
     pub fn bucket(&self) -> Option<(&str, &str)> {
         let rest = self.destination.strip_prefix("s3://")?;
         Some(rest.split_once('/').unwrap_or((rest, "")))

@@ -10,7 +10,6 @@ use super::check::{host_and_port, is_same_port, not_an_address};
 /// The HTTP port: REST, live updates, the dashboard and metrics.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct HttpSettings {
     /// `host:port` to listen on.
     pub listen: String,
@@ -36,7 +35,6 @@ impl Default for HttpSettings {
 /// Bounds the series per quota.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct MetricsSettings {
     /// Only quotas of scopes with at most so many segments.
     pub max_depth: usize,

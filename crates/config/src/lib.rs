@@ -101,15 +101,12 @@ pub struct Config {
 
 /// A [`Config`] with the optional sections. Those are here because programs build a `Config` field by field.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Settings {
     /// What every node needs.
     pub node: Config,
     /// Scheduled backups.
     pub backup: Option<BackupSettings>,
-    #[doc(hidden)]
     pub archive: Option<archive::ArchiveSettings>,
-    #[doc(hidden)]
     pub proofs: archive::ProofSettings,
     /// The HTTP port; `None` when it is off.
     pub http: Option<HttpSettings>,
@@ -117,18 +114,14 @@ pub struct Settings {
     pub metrics: MetricsSettings,
     /// How long usage over time is kept.
     pub usage: UsageSettings,
-    #[doc(hidden)]
     pub costs: CostSettings,
     /// TLS, and who may call.
     pub security: Security,
     /// Where notifications of alerts go.
-    #[doc(hidden)]
     pub channels: Vec<channels::ChannelSettings>,
     /// The rules of Envoy's rate limit service.
-    #[doc(hidden)]
     pub envoy: envoy::EnvoySettings,
     /// The trusted reverse proxies.
-    #[doc(hidden)]
     pub proxy: proxy::ProxySettings,
 }
 

@@ -17,7 +17,6 @@ const ALGORITHMS: [&str; 9] =
 /// What this node allows of principals.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct AuthSettings {
     /// The SHA-256 of a token, in hex. Until its ledger has authentication, the node takes that token alone; forming
     /// the cluster makes it the first administrator's.
@@ -37,7 +36,6 @@ impl Default for AuthSettings {
 /// An OpenID Connect provider.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct OidcSettings {
     /// Its URL, exactly as tokens have it.
     pub issuer: String,
@@ -86,7 +84,6 @@ impl Default for OidcSettings {
 
 /// All these sections.
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Security {
     /// `None` is plaintext.
     pub tls: Option<TlsSettings>,

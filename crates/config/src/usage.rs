@@ -8,7 +8,6 @@ const DAY_MS: u64 = 24 * HOUR_MS;
 /// The retention of the usage projection, in milliseconds of log time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
-#[non_exhaustive]
 pub struct UsageSettings {
     /// Of usage by the minute.
     pub minutes_max_age_ms: u64,

@@ -59,7 +59,7 @@ pub use state::State;
 pub use tree::{Limit, Lock, Policy, Quota, Resource, ResourceId, ResourceKind, Scope, ScopeId};
 pub use value::{Amount, Labels, Malformed, Name, Path};
 
-use event::{Decision, FlatEvent};
+use event::Decision;
 use hold::HoldLine;
 use outcome::{QuotaName, malformed, refusal};
 use tree::{Place, Tree};

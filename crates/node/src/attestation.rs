@@ -7,7 +7,6 @@ use super::Node;
 /// No checkpoint begins so, and thus neither can pass for the other.
 const PREFIX: &str = "claim ";
 
-#[doc(hidden)]
 impl Node {
     /// Signs one line of text.
     pub fn attest(&self, claim: &str) -> String {

@@ -16,7 +16,6 @@ pub struct Backlog {
 }
 
 impl Node {
-    #[doc(hidden)]
     pub fn backlog(&self) -> Backlog {
         let (commands, bytes) = self.writes.queued();
         let metrics = self.context.raft.metrics();

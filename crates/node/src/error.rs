@@ -66,7 +66,6 @@ impl Error {
     }
 
     /// A read has panicked. The cause stays in the log, since it may show the data of other tenants.
-    #[doc(hidden)]
     pub fn panicked(_: Panicked) -> Self {
         Self::bug("this call panicked and changed nothing; the node goes on, and its log has the cause")
     }
@@ -76,7 +75,6 @@ impl Error {
     }
 
     /// Whether it comes of a caught panic, which a retry would only repeat.
-    #[doc(hidden)]
     pub fn is_panic(&self) -> bool {
         self.kind == ErrorKind::Fault && self.problem.starts_with(PANICKED)
     }

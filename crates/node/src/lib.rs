@@ -150,7 +150,6 @@ pub struct Parts {
 }
 
 /// The retention settings that [`Parts`] cannot gain without a break.
-#[doc(hidden)]
 #[derive(Default)]
 pub struct Keeping {
     pub usage: usage::Retention,
@@ -186,7 +185,6 @@ impl Node {
     }
 
     /// As [`Node::start`], with the retention of projections and an archive.
-    #[doc(hidden)]
     pub fn start_keeping(
         keeping: Keeping,
         parts: Parts,
@@ -406,13 +404,11 @@ impl Node {
     }
 
     /// As [`Node::linearize`], with the time of day. Both are 0 from a leader that does not know them yet.
-    #[doc(hidden)]
     pub async fn leader_times(&self, deadline: Instant) -> Result<Times, Error> {
         self.reads.linearize_at(deadline).await
     }
 
     /// 128 random bits.
-    #[doc(hidden)]
     pub fn random(&self) -> u128 {
         u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64())
     }
@@ -435,7 +431,6 @@ impl Node {
     }
 
     /// A private copy of the applied state, without its request table. It is read from the store, so nothing waits for it.
-    #[doc(hidden)]
     pub async fn copy_of_state(&self) -> Result<State, Error> {
         self.reads.copy_of_state().await
     }
@@ -453,7 +448,6 @@ impl Node {
     }
 
     /// As [`Node::preview_with`], on the replica as it is, and not before a time.
-    #[doc(hidden)]
     pub async fn preview_at<T>(
         &self,
         time: LogTime,
@@ -465,7 +459,6 @@ impl Node {
     }
 
     /// Decides each reservation alone, on the replica as it is and not before a time. Returns the revision.
-    #[doc(hidden)]
     pub async fn dry_run_each(
         &self,
         time: LogTime,
@@ -479,18 +472,15 @@ impl Node {
     }
 
     /// Whether a read that begins now is answered without a round to the leader.
-    #[doc(hidden)]
     pub fn needs_no_leader(&self, read: Read) -> bool {
         self.reads.needs_no_leader(read)
     }
 
     /// The own clock, right or wrong.
-    #[doc(hidden)]
     pub fn clock_ms(&self) -> LogTime {
         self.context.clock_ms()
     }
 
-    #[doc(hidden)]
     pub fn read_pool(&self) -> &ReadPool {
         &self.context.read_pool
     }
@@ -533,7 +523,6 @@ impl Node {
         self.events.export(from, to, deadline).await
     }
 
-    #[doc(hidden)]
     pub async fn export_with_archive(
         &self,
         from: Revision,
@@ -572,7 +561,6 @@ impl Node {
     }
 
     /// As [`Node::watch`]; an initial snapshot is at least of revision `oldest`.
-    #[doc(hidden)]
     pub async fn watch_at_least(
         &self,
         wanted: Wanted,
@@ -594,23 +582,19 @@ impl Node {
     }
 
     /// The same of what this node has applied, without a quorum.
-    #[doc(hidden)]
     pub async fn local_checkpoint(&self, deadline: Instant) -> Result<(Checkpoint, String), Error> {
         self.prover.checkpoint(true, deadline).await
     }
 
-    #[doc(hidden)]
     pub fn usage_retention(&self) -> usage::Retention {
         self.usage_retention
     }
 
-    #[doc(hidden)]
     pub fn statement(&self, number: StatementNumber) -> Result<Option<v1::Statement>, Error> {
         self.read_store(|store| statements::get(store, number))
     }
 
     /// The first statement from a month and a customer on.
-    #[doc(hidden)]
     pub fn seek_statement(&self, from: statements::Position) -> Result<Option<v1::Statement>, Error> {
         self.read_store(|store| statements::seek(store, from))
     }
@@ -630,42 +614,35 @@ impl Node {
         found.map_err(|error| self.context.broken("read the state", &error))
     }
 
-    #[doc(hidden)]
     pub fn backups(&self) -> &Backups {
         &self.backups
     }
 
-    #[doc(hidden)]
     pub fn ownership(&self) -> &Ownership {
         &self.ownership
     }
 
     /// Readable without the lock of the state.
-    #[doc(hidden)]
     pub fn epochs(&self) -> &SharedEpochs {
         self.context.replica.epochs()
     }
 
     /// Readable without the lock of the state.
-    #[doc(hidden)]
     pub fn cluster_version(&self) -> u32 {
-        self.context.replica.shared_version().get()
+        self.context.replica.version()
     }
 
     /// Readable without the lock of the state: it rises whenever rights may have changed, and is 0 on an open cluster.
-    #[doc(hidden)]
     pub fn access_generation(&self) -> u64 {
         self.context.replica.access_generation()
     }
 
     /// Fails while this node is stalled and others are not.
-    #[doc(hidden)]
     pub fn check_progress(&self) -> Result<(), Error> {
         self.context.local_stall().map_or(Ok(()), |stall| Err(Error::stalled(&stall)))
     }
 
     /// Fails while a stalled `apply` holds the lock of the state.
-    #[doc(hidden)]
     pub fn check_state(&self) -> Result<(), Error> {
         let stall = self.context.peers.stalls().current();
         let blocking = stall.filter(|stall| stall.is_overdue() && self.context.replica.is_locked());
@@ -673,56 +650,47 @@ impl Node {
     }
 
     /// Whether it follows a leader, which may know more than it has applied.
-    #[doc(hidden)]
     pub fn knows_leader(&self) -> bool {
         use openraft::async_runtime::watch::WatchReceiver as _;
         self.context.raft.metrics().borrow_watched().current_leader.is_some()
     }
 
     /// Has the status say what the server knows of its ports and certificates.
-    #[doc(hidden)]
     pub fn report_security(&self, report: SecurityReport) {
         self.membership.status.security.get_or_init(|| report);
     }
 
     /// Passes the events that this node applies from now on to an observer.
-    #[doc(hidden)]
     pub fn observe_events(&self, observer: quorate_engine::replica::EventObserver) {
         self.context.replica.observe_events(observer);
     }
 
     /// Adds the problems of channels to this node's status.
-    #[doc(hidden)]
     pub fn report_channels(&self, report: membership::ChannelReport) {
         self.membership.status.channels.get_or_init(|| report);
     }
 
     /// Whether this node takes itself for the leader; no quorum is asked.
-    #[doc(hidden)]
     pub fn is_leader(&self) -> bool {
         self.context.leading_term().is_some()
     }
 
     /// Proposes a command as the system principal; `None` when this node does not lead, or the outcome is unknown.
-    #[doc(hidden)]
     pub async fn decide_own(&self, command: Command) -> Option<Outcome> {
         Box::pin(self.proposer.decide(command)).await
     }
 
     /// The actor of the system principal.
-    #[doc(hidden)]
     pub fn own_actor(&self) -> Arc<str> {
         background::retention::own_actor(&self.state())
     }
 
     /// Whether it has applied any log entry.
-    #[doc(hidden)]
     pub fn has_state(&self) -> bool {
         self.epochs().get().has_state
     }
 
     /// The log time of the last entry that it has applied.
-    #[doc(hidden)]
     pub fn log_time(&self) -> LogTime {
         self.context.progress.borrow().time
     }
@@ -742,7 +710,6 @@ impl Node {
         self.membership.status.own(digest).await
     }
 
-    #[doc(hidden)]
     pub fn formation(&self) -> &Formation {
         &self.formation
     }

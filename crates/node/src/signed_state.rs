@@ -17,7 +17,6 @@ use super::{Error, ErrorKind, Node};
 
 impl Node {
     /// The newest state from before a time that an event follows; no parts if there is none.
-    #[doc(hidden)]
     pub async fn signed_state(
         &self,
         before: LogTime,

@@ -67,7 +67,6 @@ impl StoreError {
     }
 
     /// Whether stored data is corrupt, as against the system lacking space or descriptors.
-    #[doc(hidden)]
     pub fn is_corruption(&self) -> bool {
         self.problem.contains(DAMAGED)
     }
@@ -232,19 +231,16 @@ pub trait StateStore: Read {
     fn install(&self, received: Received) -> Result<(), StoreError>;
 
     /// A cheap read-only snapshot of the writes so far; `None` from a store that has none.
-    #[doc(hidden)]
     fn pin(&self) -> Result<Option<Arc<dyn Read>>, StoreError> {
         Ok(None)
     }
 
     /// About how many bytes of the disk a space takes from a key on; 0 from a store that cannot tell.
-    #[doc(hidden)]
     fn size_from(&self, _space: Space, _from: &[u8]) -> Result<u64, StoreError> {
         Ok(0)
     }
 
     /// Frees the disk space of a deleted range, if that is worth a compaction. Older snapshots still pin it.
-    #[doc(hidden)]
     fn reclaim(&self, _space: Space, _range: Range<Vec<u8>>) -> Result<Option<StoreFuture<()>>, StoreError> {
         Ok(None)
     }

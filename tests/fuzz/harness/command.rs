@@ -1,10 +1,10 @@
 //! Messages of clients.
 
 use prost::Message as _;
-use quorate::codec::batch::fingerprint;
-use quorate::codec::command::Message;
-use quorate::codec::{command, plan};
-use quorate::ledger::{Command, Malformed};
+use quorate_codec::batch::fingerprint;
+use quorate_codec::command::Message;
+use quorate_codec::{command, plan};
+use quorate_ledger::{Command, Malformed};
 use quorate::proto::v1;
 
 use super::{kind, seen};

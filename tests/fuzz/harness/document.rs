@@ -2,8 +2,8 @@
 //! JSON.
 
 use prost::Message as _;
-use quorate::cli;
-use quorate::codec::plan;
+use quorate_cli as cli;
+use quorate_codec::plan;
 
 use super::{kind, seen};
 

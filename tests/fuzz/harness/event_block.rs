@@ -1,12 +1,12 @@
 //! Events, in full and abridged.
 
 use prost::Message as _;
-use quorate::codec::event::Position;
-use quorate::codec::{block, event, local, rejection, verdict};
-use quorate::ledger::automation::AutomationEvent;
-use quorate::ledger::quota::Clock;
-use quorate::ledger::rejection::Blocking;
-use quorate::ledger::{Body, Cause, Event, Rejection};
+use quorate_codec::event::Position;
+use quorate_codec::{block, event, local, rejection, verdict};
+use quorate_ledger::event::AutomationEvent;
+use quorate_ledger::tree::Clock;
+use quorate_ledger::outcome::Blocking;
+use quorate_ledger::{Body, Cause, Event, Rejection};
 use quorate::proto::storage::v1 as storage;
 use quorate::proto::v1;
 use quorate_ledger::event::QueueChange;

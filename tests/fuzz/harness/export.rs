@@ -1,7 +1,7 @@
 //! A line of an export in JSON, which is encoded at once where that can be done.
 
 use prost::Message as _;
-use quorate::codec::json;
+use quorate_codec::json;
 use quorate::proto::v1;
 
 use super::seen;

@@ -1,7 +1,7 @@
 //! Who a caller says it is: `Authorization` headers, the names of principals, and signed actors.
 
-use quorate::bearer_token;
-use quorate::ledger::access::{ANONYMOUS, Identity, PrincipalName, SYSTEM};
+use quorate_config::auth::token::bearer_token;
+use quorate_ledger::access::{ANONYMOUS, Identity, PrincipalName, SYSTEM};
 
 use super::{kind, seen};
 

@@ -1,8 +1,9 @@
 //! The payload of a log entry.
 
 use prost::Message as _;
-use quorate::codec::batch::Prepared;
-use quorate::codec::{batch, command};
+use quorate_codec::batch::Prepared;
+use quorate_codec::batch;
+use quorate_codec::command;
 use quorate::proto::v1;
 
 use super::seen;

@@ -37,7 +37,7 @@ pub mod sequence;
 pub mod state;
 pub mod text;
 
-use quorate::ledger::ResourceId;
+use quorate_ledger::ResourceId;
 
 /// How many decimals resources have, where bytes speak of resources of no ledger.
 pub fn decimals(resource: ResourceId) -> Option<u8> {

@@ -3,9 +3,9 @@
 use std::fmt::Debug;
 
 use prost::Message;
-use quorate::codec::Corrupt;
+use quorate_codec::Corrupt;
 use quorate::proto::peer::v1 as peer;
-use quorate::raft::wire;
+use quorate_engine::raft::wire;
 
 use super::{kind, seen};
 

@@ -3,11 +3,11 @@
 use std::fmt::Debug;
 
 use prost::Message as _;
-use quorate::codec::local;
+use quorate_codec::local;
 use quorate::proto::storage::v1 as storage;
-use quorate::raft::identity::Identity;
-use quorate::raft::types::{LogId, Vote};
-use quorate::raft::wire;
+use quorate_engine::raft::identity::Identity;
+use quorate_engine::raft::types::{LogId, Vote};
+use quorate_engine::raft::wire;
 use serde::Serialize;
 use serde::de::DeserializeOwned;
 

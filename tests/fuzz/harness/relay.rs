@@ -3,8 +3,9 @@
 use bytes::Bytes;
 use prost::Message as _;
 use quorate::client;
-use quorate::codec::batch::Prepared;
-use quorate::codec::{batch, rejection, verdict};
+use quorate_codec::batch::Prepared;
+use quorate_codec::batch;
+use quorate_codec::{rejection, verdict};
 use quorate::proto::peer::v1 as peer;
 use tonic::{Code, Status};
 

@@ -1,6 +1,6 @@
 //! A record of rows of the state.
 
-use quorate::codec::{keys, rows};
+use quorate_codec::{keys, rows};
 
 use super::{decimals, seen};
 

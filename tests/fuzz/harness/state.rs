@@ -1,8 +1,8 @@
 //! All records of a state, as a checkpoint has them.
 
-use quorate::codec::{Corrupt, local, rows};
-use quorate::ledger::rows::Row;
-use quorate::ledger::{ResourceId, State};
+use quorate_codec::{Corrupt, local, rows};
+use quorate_ledger::state::Row;
+use quorate_ledger::{ResourceId, State};
 use quorate::proto::storage::v1 as storage;
 
 use super::seen;

@@ -1,11 +1,11 @@
 //! What clients write as text: numbers, names, paths, labels, levels, request ids, selectors, patterns and the
 //! message templates of alerts.
 
-use quorate::codec::{command, number};
-use quorate::ledger::Amount;
-use quorate::ledger::amount::MAX_DECIMALS;
-use quorate::ledger::automation::{Alert, Pattern, Selector};
-use quorate::ledger::tree::Schema;
+use quorate_codec::{command, number};
+use quorate_ledger::Amount;
+use quorate_ledger::value::MAX_DECIMALS;
+use quorate_ledger::automation::{Alert, Pattern, Selector};
+use quorate_ledger::tree::Schema;
 
 use super::{kind, seen};
 

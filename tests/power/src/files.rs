@@ -36,13 +36,13 @@ impl Files {
 mod tests {
     use std::sync::mpsc;
 
-    use quorate::store::Batch;
-    use quorate::store::Durability;
-    use quorate::store::LogStore;
-    use quorate::store::Space;
-    use quorate::store::Store;
-    use quorate::store::StoreError;
-    use quorate::store::rocks::RocksStore;
+    use quorate_store::Batch;
+    use quorate_store::Durability;
+    use quorate_store::LogStore;
+    use quorate_store::Space;
+    use quorate_store::Store;
+    use quorate_store::StoreError;
+    use quorate_store::rocks::RocksStore;
 
     use super::*;
 

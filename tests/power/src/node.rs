@@ -14,15 +14,15 @@ use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use quorate::cli;
-use quorate::cli::Command;
-use quorate::clock::SystemClock;
-use quorate::config;
-use quorate::net::TcpNet;
-use quorate::rng::SystemRng;
-use quorate::server;
-use quorate::store::rocks::RocksStore;
-use quorate::telemetry;
+use quorate_cli as cli;
+use quorate_cli::Command;
+use quorate_base::clock::SystemClock;
+use quorate_config as config;
+use quorate_base::net::TcpNet;
+use quorate_base::rng::SystemRng;
+use quorate_server::server;
+use quorate_store::rocks::RocksStore;
+use quorate_config::telemetry;
 use tokio::signal::unix::SignalKind;
 use tokio::signal::unix::signal;
 

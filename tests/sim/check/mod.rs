@@ -52,8 +52,8 @@ use counters::Ledger;
 use quorate::client::v1::Event;
 use quorate::client::v1::batch_command::Command;
 use quorate::client::v1::event::Body;
-use quorate::codec::event;
-use quorate::ledger::{ResourceId, State};
+use quorate_codec::event;
+use quorate_ledger::{ResourceId, State};
 
 use crate::fair::FAIR;
 use crate::tenants::is_by_tenant;

@@ -2,11 +2,11 @@
 //! and what each node signs of both.
 
 use prost::Message as _;
-use quorate::audit::replay::Replay;
+use quorate_audit::replay::Replay;
 use quorate::client::v1::{Event, GetCheckpointResponse};
-use quorate::codec::event::Recorded;
-use quorate::codec::merkle;
-use quorate::codec::merkle::Edge;
+use quorate_codec::event::Recorded;
+use quorate_codec::proof::merkle;
+use quorate_codec::proof::merkle::Edge;
 
 use super::Verdict;
 

@@ -7,7 +7,7 @@ use quorate::client::v1::event::Body;
 use quorate::client::v1::rejection::Reason;
 use quorate::client::v1::scheduled::Plan;
 use quorate::client::v1::{ClockKind, Event, Rejected, limit};
-use quorate::ledger::transfer::MAX_LOANS;
+use quorate_ledger::tree::MAX_LOANS;
 
 use crate::check::clock::{Clock, Turn};
 use crate::check::{Verdict, elsewhere};
@@ -237,7 +237,7 @@ impl Walk {
                 Ok(())
             }
             Body::QuotaSet(_) if at_ms <= event.log_time_ms => Ok(()),
-            Body::Rejected(_) if waiting >= quorate::ledger::quota::MAX_SCHEDULED => Ok(()),
+            Body::Rejected(_) if waiting >= quorate_ledger::tree::MAX_SCHEDULED => Ok(()),
             body => Err(format!("it is not what was asked for: {body:?}")),
         }
     }

@@ -3,8 +3,8 @@
 use std::collections::VecDeque;
 use std::time::Duration;
 
-use quorate::projection;
-use quorate::store::simulated::Defect;
+use quorate_engine::projection;
+use quorate_store::simulated::Defect;
 use rand::RngExt as _;
 use rand::rngs::SmallRng;
 

@@ -8,8 +8,8 @@ use std::time::Duration;
 use quorate::client::Read;
 use quorate::client::v1::event::Body;
 use quorate::client::v1::{Event, Hold};
-use quorate::codec::view;
-use quorate::ledger::State;
+use quorate_codec::view;
+use quorate_ledger::State;
 
 use super::moment::expected_quotas;
 use super::{Answer, Met, Reply, Shown};

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use quorate::client::Read;
 use quorate::client::v1::Quota;
-use quorate::codec::view;
-use quorate::ledger::{Name, Path, State};
+use quorate_codec::view;
+use quorate_ledger::{Name, Path, State};
 use rust_decimal::Decimal;
 
 use super::Reply;

@@ -3,11 +3,12 @@
 use quorate::client::v1::batch_command::Command as Message;
 use quorate::client::v1::event::Body;
 use quorate::client::v1::{CreateScopeRequest, Event, EventsCompacted, Policy, SetQuotaRequest};
-use quorate::codec::{command, event, view};
-use quorate::ledger::apply::{Stamp, apply};
-use quorate::ledger::command::CreateScope;
-use quorate::ledger::version::{NEWEST, UpgradeCluster};
-use quorate::ledger::{Command, Labels, Path, Request, RequestId, State};
+use quorate_codec::{command, event, view};
+use quorate_ledger::apply::{Stamp, apply};
+use quorate_ledger::command::CreateScope;
+use quorate_ledger::value::version::NEWEST;
+use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::{Command, Labels, Path, Request, RequestId, State};
 use uuid::Uuid;
 
 use super::*;

@@ -9,7 +9,6 @@ use super::report::{CheckResult, Finding, Report};
 const STYLE: &str = include_str!("report.css");
 
 impl Report {
-    #[doc(hidden)]
     pub fn html(&self) -> String {
         Page(self).to_string()
     }

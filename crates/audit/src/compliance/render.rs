@@ -43,12 +43,10 @@ impl Report {
         ]
     }
 
-    #[doc(hidden)]
     pub fn json(&self) -> io::Result<String> {
         Ok(format!("{}\n", escape::line(&serde_json::to_string(self)?)))
     }
 
-    #[doc(hidden)]
     pub fn csv(&self) -> io::Result<String> {
         let mut writer = csv::Writer::from_writer(Vec::new());
         let mut row = |cells: &[&str]| {

@@ -265,9 +265,7 @@ pub struct Report {
     pub(super) checkpoint: SignedCheckpoint,
     /// The limits of the evidence.
     pub notes: Vec<String>,
-    #[doc(hidden)]
     pub checks: Vec<CheckResult>,
     pub(super) max_findings: usize,
-    #[doc(hidden)]
     pub disclaimer: &'static str,
 }

@@ -165,7 +165,7 @@ impl<'a> Timeline<'a> {
         let subtree = |id: ScopeId| state.subtree(id).map(|scope| Subject::Scope(scope.id));
         let principal = |name: &str| Subject::Principal(name.to_owned());
         let mut reshaped: BTreeSet<Subject> = BTreeSet::new();
-        match event.body.plain() {
+        match &event.body {
             Body::ScopeCreated { scope, .. } => subjects.extend([Subject::Scope(*scope)]),
             Body::ScopeMoved { scope, from, to, .. }
                 if query.concerns(from.as_str()) || query.concerns(to.as_str()) =>

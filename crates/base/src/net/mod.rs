@@ -38,23 +38,18 @@ pub struct Connection {
     _place: Option<OwnedSemaphorePermit>,
     /// Until the preface has come, with what has come of it.
     silence: Option<(Pin<Box<Sleep>>, usize)>,
-    #[doc(hidden)]
     pub origin: Origin,
 }
 
 /// What is known of the other end of a connection that was accepted.
 #[derive(Debug, Clone, Default)]
 pub struct Origin {
-    #[doc(hidden)]
     pub address: Option<IpAddr>,
     /// The common name of a verified client certificate.
-    #[doc(hidden)]
     pub subject: Option<Arc<str>>,
     /// The node that a verified certificate is bound to.
-    #[doc(hidden)]
     pub node_id: Option<u64>,
     /// It is plaintext on a port that requires TLS, and is accepted only to be told so.
-    #[doc(hidden)]
     pub lacks_tls: bool,
 }
 
@@ -71,7 +66,6 @@ impl Connection {
     }
 
     /// For a server of HTTP/2.
-    #[doc(hidden)]
     #[must_use]
     pub fn with_keepalive(self, interval: Duration, timeout: Duration) -> Self {
         Self { stream: Box::new(Keepalive::server(self.stream, interval, timeout)), ..self }

@@ -25,6 +25,7 @@ pub(super) trait Versioned {
 
 quorate_proto::request_versions!();
 
+#[allow(dead_code)]
 fn non_default<T: Default + PartialEq>(value: &T) -> Option<&T> {
     (*value != T::default()).then_some(value)
 }

@@ -1,17 +1,18 @@
 //! The commands.
 
+use quorate_ledger::command::Action;
 use quorate_ledger::command::AutomationChange as Change;
 use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::value::MAX_DURATION_MS;
-use quorate_ledger::{Command, Malformed};
+use quorate_ledger::{Malformed};
 use quorate_proto::v1;
 
 use super::alert::decode_alert;
 use super::{decode_rule, encode_alert, encode_rule, named, required, texts};
 use crate::command::{Message, name, path, within};
 
-pub(crate) fn decode_command(message: Message) -> Result<Command, Malformed> {
-    Ok(Command::Automation(Box::new(match message {
+pub(crate) fn decode_command(message: Message) -> Result<Action, Malformed> {
+    Ok(Action::Automation(Box::new(match message {
         Message::PutRule(put) => {
             let (named, rule) =
                 decode_rule(&required("rule", put.rule)?).map_err(|error| within("rule", error))?;

@@ -2,13 +2,12 @@
 
 use std::sync::Arc;
 
-use quorate_ledger::command::{
-    Commit, CommitActual, Conditional, HoldAmount, HoldChange, JobRequest, Line, Mode, Reclaim, Release,
-    Renew, ReportLease, Reserve, ReserveBooked, ReserveShared, Resize, UpdateHold,
+use quorate_ledger::command::{Action, 
+    Commit, CommitActual, HoldAmount, HoldChange, HoldRef, JobRequest, Line, Mode, Precondition, Reclaim, ReportLease, Reserve, Settlement,
 };
 use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::pool::Scheduling;
-use quorate_ledger::{Command, Malformed, Name, Path};
+use quorate_ledger::{HoldId, Malformed, Name, Path};
 use quorate_proto::v1;
 
 use super::{Message, encode_labels, labels};
@@ -17,7 +16,7 @@ use crate::{idempotency, number, sharing};
 /// Most holders that a denial names per blocking quota.
 const MAX_HOLDERS: u32 = 10;
 
-pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed> {
+pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Action, Malformed> {
     if message.largest_holders > MAX_HOLDERS {
         let problem = format!("is {}; at most {MAX_HOLDERS} are named", message.largest_holders);
         return Err(Malformed::new("largest_holders", problem));
@@ -25,7 +24,7 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
     let (lines, job) = (asked_lines("", &message.lines)?, job(&message)?);
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let tags = Some(Arc::new(tags));
-    let reserve = Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags)?
+    let mut reserve = Reserve::with(lines, mode(message.mode)?, message.commit, message.ttl_ms, tags)?
         .with_flags(HoldFlags { lasting: message.lasting, defer_cost: message.defer_cost, lease: false })
         .with_job(job)?;
     let scheduling = Scheduling {
@@ -33,19 +32,17 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Command, Malformed>
         preemptible: message.preemptible,
         confirm_release: message.confirm_release,
     };
-    let is_shared = message.wait_ms.is_some() || scheduling != Scheduling::default();
-    let command = match (message.booking_id, is_shared) {
-        (0, false) if message.lease => reserve.into_lease().map(Command::Reserve),
-        _ if message.lease => {
-            Err(Malformed::new("lease", "does not go with a booking, waiting, a priority or preemption"))
+    if message.lease {
+        if message.booking_id != 0 || message.wait_ms.is_some() || scheduling != Scheduling::default() {
+            return Err(Malformed::new("lease", "does not go with a booking, waiting, a priority or preemption"));
         }
-        (0, false) => Ok(Command::Reserve(reserve)),
-        (booking, false) => Ok(Command::ReserveBooked(Box::new(ReserveBooked { reserve, booking }))),
-        (booking, true) => ReserveShared::new(reserve, scheduling, message.wait_ms)
-            .and_then(|shared| if booking == 0 { Ok(shared) } else { shared.drawing_on(booking) })
-            .map(|shared| Command::ReserveShared(Box::new(shared))),
-    };
-    with_cost(command?, &message.cost)
+        reserve = reserve.into_lease()?;
+    }
+    reserve = reserve.with_scheduling(scheduling, message.wait_ms)?;
+    if message.booking_id != 0 {
+        reserve = reserve.drawing_on(message.booking_id)?;
+    }
+    with_cost(Action::Reserve(reserve), &message.cost)
 }
 
 fn asked_lines(prefix: &str, lines: &[v1::Line]) -> Result<Vec<Line>, Malformed> {
@@ -100,7 +97,7 @@ fn job(message: &v1::ReserveRequest) -> Result<JobRequest, Malformed> {
     })
 }
 
-pub(super) fn update(message: &v1::UpdateHoldRequest) -> Result<Command, Malformed> {
+pub(super) fn update(message: &v1::UpdateHoldRequest) -> Result<Action, Malformed> {
     let change = match (message.priority, message.run_ms, message.acknowledge) {
         (Some(priority), None, false) => HoldChange::Priority(priority),
         (None, Some(run_ms), false) => HoldChange::RunTime(run_ms),
@@ -112,51 +109,32 @@ pub(super) fn update(message: &v1::UpdateHoldRequest) -> Result<Command, Malform
             ));
         }
     };
-    UpdateHold::new(message.hold_id, change).map(Command::UpdateHold)
+    Ok(settle(message.hold_id, Settlement::update(change)?))
 }
 
-pub(super) fn encode_update(command: &UpdateHold) -> v1::UpdateHoldRequest {
-    let mut message = v1::UpdateHoldRequest { hold_id: command.hold, ..Default::default() };
-    match command.change {
-        HoldChange::Priority(priority) => message.priority = Some(priority),
-        HoldChange::RunTime(run_ms) => message.run_ms = Some(run_ms),
-        HoldChange::Acknowledge => message.acknowledge = true,
-    }
-    message
-}
 
-pub(super) fn reclaim(message: &v1::ReclaimRequest) -> Result<Command, Malformed> {
-    Ok(Command::Reclaim(Reclaim {
+pub(super) fn reclaim(message: &v1::ReclaimRequest) -> Result<Action, Malformed> {
+    Ok(Action::Reclaim(Reclaim {
         scope: Path::parse(&message.scope).map_err(|error| Malformed::new("scope", error))?,
         resource: Name::parse(&message.resource).map_err(|error| Malformed::new("resource", error))?,
     }))
 }
 
-pub(super) fn with_cost(command: Command, cost: &str) -> Result<Command, Malformed> {
-    if cost.is_empty() { Ok(command) } else { command.with_cost(number::parse("cost", cost)?) }
+pub(super) fn with_cost(action: Action, cost: &str) -> Result<Action, Malformed> {
+    if cost.is_empty() { Ok(action) } else { action.with_cost(number::parse("cost", cost)?) }
 }
 
 pub(super) fn encode_cost(cost: Option<&rust_decimal::Decimal>) -> String {
     cost.copied().map(number::write).unwrap_or_default()
 }
 
-pub(super) fn encode_shared(command: &ReserveShared) -> v1::ReserveRequest {
-    let Scheduling { priority, preemptible, confirm_release } = command.scheduling;
-    v1::ReserveRequest {
-        wait_ms: command.wait_ms,
-        booking_id: command.booking.unwrap_or(0),
-        priority,
-        preemptible,
-        confirm_release,
-        ..encode_reserve(&command.reserve)
-    }
-}
 
 pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
     let job = command.job.as_deref();
     let alternatives = job.into_iter().flat_map(|job| &job.alternatives);
     let tags = command.tags.as_deref();
     let text = |text: Option<&Arc<str>>| text.map(ToString::to_string).unwrap_or_default();
+    let Scheduling { priority, preemptible, confirm_release } = command.scheduling;
     v1::ReserveRequest {
         lines: encode_asked_lines(command.lines()),
         alternatives: alternatives
@@ -168,6 +146,9 @@ pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
         mode: encode_mode(command.mode),
         commit: command.commit,
         ttl_ms: command.ttl_ms,
+        wait_ms: command.wait_ms,
+        booking_id: command.booking.unwrap_or(0),
+ priority, preemptible, confirm_release,
         lasting: command.flags.lasting,
         defer_cost: command.flags.defer_cost,
         lease: command.flags.lease,
@@ -201,7 +182,7 @@ pub(super) fn mode(message: i32) -> Result<Mode, Malformed> {
     }
 }
 
-pub(super) fn commit(message: v1::CommitRequest) -> Result<Command, Malformed> {
+pub(super) fn commit(message: v1::CommitRequest) -> Result<Action, Malformed> {
     if message.actual {
         return actual(message);
     }
@@ -212,17 +193,11 @@ pub(super) fn commit(message: v1::CommitRequest) -> Result<Command, Malformed> {
         let field = if message.estimated { "estimated" } else { "cost" };
         return Err(Malformed::new(field, "is for a commit of actual use: set actual (--actual)"));
     }
-    let commit = Commit::new(message.hold_id, lines(&message.lines)?, message.r#final.unwrap_or(true))?;
-    match message.close {
-        true if !commit.is_final => {
-            Err(Malformed::new("close", "ends the hold, so the rest cannot stay held"))
-        }
-        true => Ok(Command::CommitAndClose(commit)),
-        false => Ok(Command::Commit(commit)),
-    }
+    let commit = Commit::new(lines(&message.lines)?, message.r#final.unwrap_or(true), message.close)?;
+    Ok(settle(message.hold_id, Settlement::Commit(commit)))
 }
 
-fn actual(message: v1::CommitRequest) -> Result<Command, Malformed> {
+fn actual(message: v1::CommitRequest) -> Result<Action, Malformed> {
     if message.force {
         return Err(Malformed::new("force", "is not for actual use, which no limit refuses"));
     }
@@ -230,79 +205,92 @@ fn actual(message: v1::CommitRequest) -> Result<Command, Malformed> {
         return Err(Malformed::new("actual", "ends the hold, so the rest cannot stay held"));
     }
     let mut command =
-        CommitActual::new(message.hold_id, lines(&message.lines)?, labels("labels", message.labels)?)?;
+        CommitActual::new(lines(&message.lines)?, labels("labels", message.labels)?)?;
     command.is_estimate = message.estimated;
-    with_cost(Command::CommitActual(Box::new(command)), &message.cost)
+    with_cost(settle(message.hold_id, Settlement::Actual(Box::new(command))), &message.cost)
 }
 
-pub(super) fn encode_actual(command: &CommitActual) -> v1::CommitRequest {
-    v1::CommitRequest {
-        hold_id: command.hold,
-        lines: encode_lines(&command.lines),
-        actual: true,
-        estimated: command.is_estimate,
-        cost: encode_cost(command.cost.as_deref()),
-        labels: encode_labels(&command.labels),
-        ..Default::default()
-    }
+
+
+pub(super) fn release(message: &v1::ReleaseRequest) -> Result<Action, Malformed> {
+    Ok(settle(message.hold_id, Settlement::release(lines(&message.lines)?)?))
 }
 
-pub(super) fn encode_commit(command: &Commit) -> v1::CommitRequest {
-    v1::CommitRequest {
-        hold_id: command.hold,
-        lines: encode_lines(&command.lines),
-        // What is said by default is not said.
-        r#final: (!command.is_final).then_some(false),
-        ..Default::default()
-    }
+
+pub(super) fn renew(message: &v1::RenewRequest) -> Result<Action, Malformed> {
+    Ok(settle(message.hold_id, Settlement::renew(message.ttl_ms)?))
 }
 
-pub(super) fn release(message: &v1::ReleaseRequest) -> Result<Command, Malformed> {
-    Release::new(message.hold_id, lines(&message.lines)?).map(Command::Release)
+
+pub(super) fn resize(message: &v1::ResizeRequest) -> Result<Action, Malformed> {
+    Ok(settle(message.hold_id, Settlement::resize(lines(&message.lines)?)?))
 }
 
-pub(super) fn encode_release(command: &Release) -> v1::ReleaseRequest {
-    v1::ReleaseRequest { hold_id: command.hold, lines: encode_lines(&command.lines), ..Default::default() }
-}
 
-pub(super) fn renew(message: &v1::RenewRequest) -> Result<Command, Malformed> {
-    Renew::new(message.hold_id, message.ttl_ms).map(Command::Renew)
-}
-
-pub(super) fn encode_renew(command: &Renew) -> v1::RenewRequest {
-    v1::RenewRequest { hold_id: command.hold, ttl_ms: command.ttl_ms, ..Default::default() }
-}
-
-pub(super) fn resize(message: &v1::ResizeRequest) -> Result<Command, Malformed> {
-    Resize::new(message.hold_id, lines(&message.lines)?).map(Command::Resize)
-}
-
-pub(super) fn encode_resize(command: &Resize) -> v1::ResizeRequest {
-    v1::ResizeRequest { hold_id: command.hold, lines: encode_lines(&command.lines), ..Default::default() }
-}
-
-pub(super) fn report_lease(message: &v1::ReportLeaseRequest) -> Result<Command, Malformed> {
+pub(super) fn report_lease(message: &v1::ReportLeaseRequest) -> Result<Action, Malformed> {
     let amount = |field: &str, text: &str| match text {
         "" => Ok(Default::default()),
         text => number::parse_of(|| field.to_owned(), text),
     };
     let (used, top_up) = (amount("used", &message.used)?, amount("top_up", &message.top_up)?);
-    let command = ReportLease::new(message.hold_id, used, top_up, message.ttl_ms, message.close)?;
-    Ok(Command::ReportLease(Box::new(command)))
+    let command = ReportLease::new(used, top_up, message.ttl_ms, message.close)?;
+    Ok(settle(message.hold_id, Settlement::Report(Box::new(command))))
 }
 
-pub(super) fn encode_report_lease(command: &ReportLease) -> v1::ReportLeaseRequest {
-    v1::ReportLeaseRequest {
-        hold_id: command.hold,
-        used: number::write(command.used),
-        top_up: if command.top_up.is_zero() { String::new() } else { number::write(command.top_up) },
-        ttl_ms: command.ttl_ms,
-        close: command.close,
-        ..Default::default()
-    }
+
+/// A key or a name replaces the id afterwards.
+pub(super) fn settle(hold: HoldId, settlement: Settlement) -> Action {
+    Action::Settle(HoldRef::Id(hold), settlement)
 }
 
-/// Of the commands that [`Conditional`] wraps.
+pub(super) fn encode_settlement(hold: &HoldRef, settlement: &Settlement) -> Message {
+    let hold_id = if let HoldRef::Id(id) = hold { *id } else { 0 };
+    let lines = encode_lines(settlement.lines());
+    let mut message = match settlement {
+        Settlement::Commit(commit) => Message::Commit(v1::CommitRequest {
+            hold_id,
+            lines,
+            // The canonical form leaves out the default.
+            r#final: (!commit.is_final).then_some(false),
+            close: commit.close,
+            ..Default::default()
+        }),
+        Settlement::Actual(actual) => Message::Commit(v1::CommitRequest {
+            hold_id,
+            lines,
+            actual: true,
+            estimated: actual.is_estimate,
+            cost: encode_cost(actual.cost.as_deref()),
+            labels: encode_labels(&actual.labels),
+            ..Default::default()
+        }),
+        Settlement::Release(_) => Message::Release(v1::ReleaseRequest { hold_id, lines, ..Default::default() }),
+        &Settlement::Renew { ttl_ms } => Message::Renew(v1::RenewRequest { hold_id, ttl_ms, ..Default::default() }),
+        Settlement::Resize(_) => Message::Resize(v1::ResizeRequest { hold_id, lines, ..Default::default() }),
+        Settlement::StartCost => Message::StartCost(v1::StartCostRequest { hold_id, ..Default::default() }),
+        Settlement::Update(change) => {
+            let mut message = v1::UpdateHoldRequest { hold_id, ..Default::default() };
+            match *change {
+                HoldChange::Priority(priority) => message.priority = Some(priority),
+                HoldChange::RunTime(run_ms) => message.run_ms = Some(run_ms),
+                HoldChange::Acknowledge => message.acknowledge = true,
+            }
+            Message::UpdateHold(message)
+        }
+        Settlement::Report(report) => Message::ReportLease(v1::ReportLeaseRequest {
+            hold_id,
+            used: number::write(report.used),
+            top_up: if report.top_up.is_zero() { String::new() } else { number::write(report.top_up) },
+            ttl_ms: report.ttl_ms,
+            close: report.close,
+            ..Default::default()
+        }),
+    };
+    idempotency::encode_hold_ref(&mut message, hold);
+    message
+}
+
+/// Of the commands that can have a [`Precondition`].
 pub fn condition_mut(message: &mut Message) -> Option<&mut Option<Box<v1::HoldCondition>>> {
     match message {
         Message::Reserve(message) => Some(&mut message.if_unchanged),
@@ -313,23 +301,21 @@ pub fn condition_mut(message: &mut Message) -> Option<&mut Option<Box<v1::HoldCo
     }
 }
 
-pub(super) fn conditional(command: Command, condition: v1::HoldCondition) -> Result<Command, Malformed> {
+pub(super) fn precondition(condition: v1::HoldCondition) -> Result<Precondition, Malformed> {
     let v1::HoldCondition { revision, hold_ids, key, epoch_id } = condition;
     let key = (!key.is_empty()).then(|| idempotency::key("if_unchanged.key", &key)).transpose()?;
-    Ok(Command::Conditional(Conditional::new(command, revision, hold_ids, key)?.in_epoch(epoch_id).into()))
+    Ok(Precondition { revision, holds: hold_ids, key, epoch_id })
 }
 
-pub(super) fn encode_conditional(conditional: &Conditional) -> Message {
-    let mut message = super::encode(&conditional.command);
-    *condition_mut(&mut message).expect("the command came with a condition") =
-        Some(Box::new(v1::HoldCondition {
-            revision: conditional.revision,
-            epoch_id: conditional.epoch_id,
-            hold_ids: conditional.holds.clone(),
-            key: conditional.key.as_ref().map(|key| key.as_str().to_owned()).unwrap_or_default(),
-        }));
-    message
+pub(super) fn encode_precondition(condition: &Precondition) -> v1::HoldCondition {
+    v1::HoldCondition {
+        revision: condition.revision,
+        epoch_id: condition.epoch_id,
+        hold_ids: condition.holds.clone(),
+        key: condition.key.as_ref().map(|key| key.as_str().to_owned()).unwrap_or_default(),
+    }
 }
+
 
 pub(super) fn lines(messages: &[v1::HoldAmount]) -> Result<Vec<HoldAmount>, Malformed> {
     let line = |(position, line): (usize, &v1::HoldAmount)| {

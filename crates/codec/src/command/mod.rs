@@ -24,9 +24,9 @@ pub(crate) mod timed;
 pub(super) mod tree;
 
 pub use hold::condition_mut;
-pub(super) use plain::{read_plain_reserve, write_plain_reserve};
+pub(super) use plain::{plain_reserve, read_plain_reserve, write_plain_reserve};
 use quorate_ledger::command::{
-    Batch, ExtendBooking, Forced, MAX_BATCH, UnusedIds, UpdateResource, UpgradeCluster,
+    Action, Batch, ExtendBooking, MAX_BATCH, Settlement, UnusedIds, UpdateResource, UpgradeCluster,
 };
 use quorate_ledger::{Command, Labels, LogTime, Malformed, Name, Path, RequestId};
 pub(super) use quorate_proto::storage::v1::request::Command as Logged;
@@ -95,13 +95,9 @@ pub(super) fn decode_logged(message: Logged) -> Result<Command, Malformed> {
 /// stored is compared with it, by whoever decides it again.
 pub(super) fn encode_logged(command: &Command) -> Logged {
     let one = |command| v1::BatchCommand { tag: 0, command: Some(encode(command)) };
-    match command.unkeyed() {
-        Command::Batch(batch) => Logged::Batch(v1::BatchRequest {
-            key: if let Command::Keyed(keyed) = command {
-                keyed.key().as_str().into()
-            } else {
-                String::new()
-            },
+    match &command.action {
+        Action::Batch(batch) => Logged::Batch(v1::BatchRequest {
+            key: idempotency::text_of(command).to_owned(),
             request_id: String::new(),
             atomic: true,
             commands: batch.commands().iter().map(one).collect(),
@@ -125,7 +121,7 @@ pub fn decode_batch(commands: Vec<v1::BatchCommand>) -> Result<Command, Malforme
         decode(message).map_err(|error| within(&prefix, error))
     };
     let commands = commands.into_iter().enumerate().map(decode).collect::<Result<_, _>>()?;
-    Batch::new(commands).map(Command::Batch)
+    Ok(Action::Batch(Batch::new(commands)?).into())
 }
 
 /// Checks how many commands a batch has.
@@ -145,16 +141,16 @@ pub fn decode(mut message: Message) -> Result<Command, Malformed> {
         ));
     }
     let keys = Keys::take(&mut message)?;
-    let is_forced = force_mut(&mut message).is_some_and(std::mem::take);
+    let force = force_mut(&mut message).is_some_and(std::mem::take);
     let condition = condition_mut(&mut message).and_then(Option::take);
-    let mut command = decode_without_keys(message)?;
+    let mut command = Command { force, ..decode_action(message)?.into() };
     if let Some(condition) = condition {
-        command = hold::conditional(command, *condition)?;
+        command = command.with_precondition(hold::precondition(*condition)?)?;
     }
-    keys.wrap(if is_forced { Command::Forced(Box::new(Forced::new(command)?)) } else { command })
+    keys.add_to(command)
 }
 
-/// Of the commands that [`Forced`] wraps.
+/// Of the commands that can have [`Command::force`].
 fn force_mut(message: &mut Message) -> Option<&mut bool> {
     match message {
         Message::Commit(message) if !message.actual => Some(&mut message.force),
@@ -168,7 +164,7 @@ fn force_mut(message: &mut Message) -> Option<&mut bool> {
     }
 }
 
-fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
+fn decode_action(message: Message) -> Result<Action, Malformed> {
     match message {
         Message::Reserve(message) => hold::reserve(message),
         Message::Commit(message) => hold::commit(message),
@@ -177,7 +173,7 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::Resize(message) => hold::resize(&message),
         Message::UpdateHold(message) => hold::update(&message),
         Message::Reclaim(message) => hold::reclaim(&message),
-        Message::StartCost(message) => Ok(Command::StartCost(message.hold_id)),
+        Message::StartCost(message) => Ok(hold::settle(message.hold_id, Settlement::StartCost)),
         Message::ReportLease(message) => hold::report_lease(&message),
         Message::Consume(message) => timed::consume(message),
         Message::Refund(message) => timed::refund(message),
@@ -188,15 +184,15 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::AskIncrease(message) => increase::decode_ask(&message),
         Message::ApproveIncrease(message) => increase::decode_approve(&message),
         Message::DenyIncrease(message) => increase::decode_deny(&message),
-        Message::WithdrawIncrease(message) => Ok(Command::WithdrawIncrease(message.increase_id)),
+        Message::WithdrawIncrease(message) => Ok(Action::WithdrawIncrease(message.increase_id)),
         Message::EnableInvoices(message) => invoice::decode_enable(&message),
-        Message::DisableInvoices(message) => path("scope", &message.scope).map(Command::DisableInvoices),
+        Message::DisableInvoices(message) => path("scope", &message.scope).map(Action::DisableInvoices),
         Message::CloseInvoices(message) => invoice::decode_close(&message),
         Message::VoidCredit(message) => credit::decode_void(&message),
         Message::CreateBooking(message) => timed::create_booking(&message),
-        Message::CancelBooking(message) => Ok(Command::CancelBooking(message.booking_id)),
+        Message::CancelBooking(message) => Ok(Action::CancelBooking(message.booking_id)),
         Message::ExtendBooking(message) => {
-            ExtendBooking::new(message.booking_id, message.end_ms).map(Command::ExtendBooking)
+            ExtendBooking::new(message.booking_id, message.end_ms).map(Action::ExtendBooking)
         }
         Message::CountDenials(message) => timed::count_denials(&message),
         Message::InitAuth(message) => access_change(&Change::InitAuth(message)),
@@ -222,9 +218,9 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::RegisterResource(message) => tree::register_resource(&message),
         Message::UpdateResource(message) => {
             UpdateResource::new(name("resource", &message.resource)?, message.decimals)
-                .map(Command::UpdateResource)
+                .map(Action::UpdateResource)
         }
-        Message::DeleteResource(message) => name("resource", &message.resource).map(Command::DeleteResource),
+        Message::DeleteResource(message) => name("resource", &message.resource).map(Action::DeleteResource),
         Message::SetQuota(message) => policy::set_quota(&message),
         Message::AdjustQuota(message) => policy::adjust_quota(&message),
         Message::DeleteQuota(message) => policy::delete_quota(&message),
@@ -235,26 +231,23 @@ fn decode_without_keys(message: Message) -> Result<Command, Malformed> {
         Message::TransferQuota(message) => policy::transfer_quota(&message),
         Message::PutTemplate(message) => template::put_template(message),
         Message::ApplyTemplate(message) => template::apply_template(&message),
-        Message::ApplyPlan(message) => template::apply_plan(message),
-        Message::ApplyAndPrune(message) => {
-            let plan = message.plan.ok_or_else(|| Malformed::new("plan", "is missing"))?;
-            super::plan::decode_command(plan, true, MAX_BATCH)
-        }
-        Message::CompactEvents(message) => Ok(Command::CompactEvents(message.through_revision)),
+        Message::ApplyPlan(message) => template::apply_plan(message.plan, false),
+        Message::ApplyAndPrune(message) => template::apply_plan(message.plan, true),
+        Message::CompactEvents(message) => Ok(Action::CompactEvents(message.through_revision)),
         Message::UpdateClusterSettings(message) => match settings::decode(message.settings)? {
             none if none.is_empty() => Err(Malformed::new("settings", "names no setting; give at least one")),
-            settings => Ok(Command::UpdateClusterSettings(settings)),
+            settings => Ok(Action::UpdateClusterSettings(settings)),
         },
-        Message::RecordOperation(message) => audit::decode(message).map(Command::RecordOperation),
+        Message::RecordOperation(message) => audit::decode(message).map(Action::RecordOperation),
         Message::ClaimKey(message) => {
-            idempotency::key("digest", &message.digest).map(|_| Command::ClaimKey(message.digest.into()))
+            idempotency::key("digest", &message.digest).map(|_| Action::ClaimKey(message.digest.into()))
         }
-        Message::UpgradeCluster(message) => upgrade(message).map(Command::UpgradeCluster),
+        Message::UpgradeCluster(message) => upgrade(message).map(Action::UpgradeCluster),
     }
 }
 
-fn access_change(change: &Change) -> Result<Command, Malformed> {
-    access::decode(change).map(|change| Command::Access(Box::new(change)))
+fn access_change(change: &Change) -> Result<Action, Malformed> {
+    access::decode(change).map(|change| Action::Access(Box::new(change)))
 }
 
 fn upgrade(message: v1::UpgradeClusterRequest) -> Result<UpgradeCluster, Malformed> {
@@ -270,64 +263,66 @@ fn upgrade(message: v1::UpgradeClusterRequest) -> Result<UpgradeCluster, Malform
 ///
 /// Panics on a batch: none is a part of another.
 pub fn encode(command: &Command) -> Message {
-    match command {
-        Command::Reserve(command) => Message::Reserve(hold::encode_reserve(command)),
-        Command::Commit(command) => Message::Commit(hold::encode_commit(command)),
-        Command::Release(command) => Message::Release(hold::encode_release(command)),
-        Command::Renew(command) => Message::Renew(hold::encode_renew(command)),
-        Command::Resize(command) => Message::Resize(hold::encode_resize(command)),
-        Command::ReportLease(command) => Message::ReportLease(hold::encode_report_lease(command)),
-        Command::UpdateHold(command) => Message::UpdateHold(hold::encode_update(command)),
-        Command::Reclaim(command) => Message::Reclaim(v1::ReclaimRequest {
+    let mut message = encode_action(&command.action);
+    if command.force {
+        *force_mut(&mut message).expect("only these are forced") = true;
+    }
+    if let Some(condition) = &command.if_unchanged {
+        let field = condition_mut(&mut message).expect("the command came with a condition");
+        *field = Some(Box::new(hold::encode_precondition(condition)));
+    }
+    if let Some(key) = &command.key {
+        idempotency::encode_key(&mut message, key);
+    }
+    message
+}
+
+fn encode_action(action: &Action) -> Message {
+    match action {
+        Action::Reserve(command) => Message::Reserve(hold::encode_reserve(command)),
+        Action::Settle(hold, settlement) => hold::encode_settlement(hold, settlement),
+        Action::Reclaim(command) => Message::Reclaim(v1::ReclaimRequest {
             scope: command.scope.to_string(),
             resource: command.resource.to_string(),
             ..Default::default()
         }),
-        &Command::StartCost(hold_id) => {
-            Message::StartCost(v1::StartCostRequest { hold_id, ..Default::default() })
-        }
-        Command::Conditional(conditional) => hold::encode_conditional(conditional),
-        Command::CreateScope(command) => Message::CreateScope(tree::encode_create_scope(command)),
-        Command::PatchScope(command) => Message::UpdateScope(tree::encode_patch_scope(command)),
-        Command::UpdateScope(command) => Message::UpdateScope(tree::encode_update_scope(command)),
-        Command::MoveScope(command) => Message::MoveScope(tree::encode_move_scope(command)),
-        Command::DeleteScope(command) => Message::DeleteScope(tree::encode_delete_scope(command)),
-        Command::DeleteIdleScope(path) => Message::DeleteScope(v1::DeleteScopeRequest {
+        Action::CreateScope(command) => Message::CreateScope(tree::encode_create_scope(command)),
+        Action::UpdateScope(command) => Message::UpdateScope(tree::encode_update_scope(command)),
+        Action::MoveScope(command) => Message::MoveScope(tree::encode_move_scope(command)),
+        Action::DeleteScope(command) => Message::DeleteScope(tree::encode_delete_scope(command)),
+        Action::DeleteIdleScope(path) => Message::DeleteScope(v1::DeleteScopeRequest {
             path: path.to_string(),
             if_idle: true,
             ..Default::default()
         }),
-        Command::RegisterResource(resource) => {
+        Action::RegisterResource(resource) => {
             Message::RegisterResource(tree::encode_register_resource(resource))
         }
-        Command::UpdateResource(command) => Message::UpdateResource(v1::UpdateResourceRequest {
+        Action::UpdateResource(command) => Message::UpdateResource(v1::UpdateResourceRequest {
             resource: command.resource().to_string(),
             decimals: command.decimals().into(),
             ..Default::default()
         }),
-        Command::DeleteResource(name) => Message::DeleteResource(v1::DeleteResourceRequest {
+        Action::DeleteResource(name) => Message::DeleteResource(v1::DeleteResourceRequest {
             resource: name.to_string(),
             ..Default::default()
         }),
-        Command::SetQuota(command) => Message::SetQuota(Box::new(policy::encode_set_quota(command))),
-        Command::AdjustQuota(command) => Message::AdjustQuota(policy::encode_adjust_quota(command)),
-        Command::DeleteQuota(command) => Message::DeleteQuota(policy::encode_delete_quota(command)),
-        Command::LockQuota(command) => Message::LockQuota(policy::encode_lock_quota(command)),
-        Command::UnlockQuota(command) => Message::UnlockQuota(policy::encode_unlock_quota(command)),
-        Command::OverrideQuota(command) => Message::OverrideQuota(policy::encode_override_quota(command)),
-        Command::CancelSchedule(command) => Message::CancelSchedule(policy::encode_cancel_schedule(command)),
-        Command::TransferQuota(command) => Message::TransferQuota(policy::encode_transfer_quota(command)),
-        Command::PutTemplate(command) => Message::PutTemplate(template::encode_put_template(command)),
-        Command::ApplyTemplate(command) => Message::ApplyTemplate(template::encode_apply_template(command)),
-        Command::ApplyPlan(plan) => Message::ApplyPlan(template::encode_apply_plan(plan)),
-        Command::ApplyAndPrune(command) => {
-            Message::ApplyAndPrune(super::plan::encode_apply_and_prune(command))
-        }
-        Command::CompactEvents(through) => Message::CompactEvents(v1::CompactEventsRequest {
+        Action::SetQuota(command) => Message::SetQuota(Box::new(policy::encode_set_quota(command))),
+        Action::AdjustQuota(command) => Message::AdjustQuota(policy::encode_adjust_quota(command)),
+        Action::DeleteQuota(command) => Message::DeleteQuota(policy::encode_delete_quota(command)),
+        Action::LockQuota(command) => Message::LockQuota(policy::encode_lock_quota(command)),
+        Action::UnlockQuota(command) => Message::UnlockQuota(policy::encode_unlock_quota(command)),
+        Action::OverrideQuota(command) => Message::OverrideQuota(policy::encode_override_quota(command)),
+        Action::CancelSchedule(command) => Message::CancelSchedule(policy::encode_cancel_schedule(command)),
+        Action::TransferQuota(command) => Message::TransferQuota(policy::encode_transfer_quota(command)),
+        Action::PutTemplate(command) => Message::PutTemplate(template::encode_put_template(command)),
+        Action::ApplyTemplate(command) => Message::ApplyTemplate(template::encode_apply_template(command)),
+        Action::ApplyPlan(plan) => template::encode_apply_plan(plan),
+        Action::CompactEvents(through) => Message::CompactEvents(v1::CompactEventsRequest {
             through_revision: *through,
             ..Default::default()
         }),
-        Command::UpgradeCluster(command) => {
+        Action::UpgradeCluster(command) => {
             let unused_request_ids =
                 command.unused().map(|UnusedIds { from_ms, to_ms }| v1::UnusedRequestIds { from_ms, to_ms });
             Message::UpgradeCluster(v1::UpgradeClusterRequest {
@@ -336,82 +331,53 @@ pub fn encode(command: &Command) -> Message {
                 new_ledger: command.is_of_new_ledger(),
             })
         }
-        Command::UpdateClusterSettings(asked) => {
+        Action::UpdateClusterSettings(asked) => {
             Message::UpdateClusterSettings(v1::UpdateClusterSettingsRequest {
                 settings: Some(settings::encode(asked)),
                 ..Default::default()
             })
         }
-        Command::RecordOperation(operation) => Message::RecordOperation(audit::encode(operation)),
-        Command::ClaimKey(digest) => {
+        Action::RecordOperation(operation) => Message::RecordOperation(audit::encode(operation)),
+        Action::ClaimKey(digest) => {
             Message::ClaimKey(v1::ClaimKeyRequest { digest: digest.to_string(), ..Default::default() })
         }
-        Command::Consume(command) => Message::Consume(timed::encode_consume(command)),
-        Command::Refund(command) => Message::Refund(timed::encode_refund(command)),
-        Command::ResetQuota(command) => Message::ResetQuota(timed::encode_reset_quota(command)),
-        Command::SetPrice(command) => Message::SetPrice(timed::encode_set_price(command)),
-        Command::CreateBooking(command) => Message::CreateBooking(timed::encode_create_booking(command)),
-        Command::CancelBooking(id) => {
+        Action::Consume(command) => Message::Consume(timed::encode_consume(command)),
+        Action::Refund(command) => Message::Refund(timed::encode_refund(command)),
+        Action::ResetQuota(command) => Message::ResetQuota(timed::encode_reset_quota(command)),
+        Action::SetPrice(command) => Message::SetPrice(timed::encode_set_price(command)),
+        Action::CreateBooking(command) => Message::CreateBooking(timed::encode_create_booking(command)),
+        Action::CancelBooking(id) => {
             Message::CancelBooking(v1::CancelBookingRequest { booking_id: *id, ..Default::default() })
         }
-        Command::ExtendBooking(command) => Message::ExtendBooking(v1::ExtendBookingRequest {
+        Action::ExtendBooking(command) => Message::ExtendBooking(v1::ExtendBookingRequest {
             booking_id: command.booking,
             end_ms: command.end,
             ..Default::default()
         }),
-        Command::CountDenials(command) => {
+        Action::CountDenials(command) => {
             Message::CountDenials(v1::CountDenialsRequest { counts: encode_counts(command.counts()) })
         }
-        Command::AddDiscount(command) => {
+        Action::AddDiscount(command) => {
             Message::AddCredit(v1::AddCreditRequest { discount: true, ..credit::encode_add(command) })
         }
-        Command::AddCredit(command) => Message::AddCredit(credit::encode_add(command)),
-        Command::AmendCredit(command) => Message::AmendCredit(credit::encode_amend(command)),
-        Command::AskIncrease(command) => Message::AskIncrease(increase::encode_ask(command)),
-        Command::ApproveIncrease(command) => Message::ApproveIncrease(increase::encode_approve(command)),
-        Command::DenyIncrease(command) => Message::DenyIncrease(increase::encode_deny(command)),
-        &Command::WithdrawIncrease(increase_id) => {
+        Action::AddCredit(command) => Message::AddCredit(credit::encode_add(command)),
+        Action::AmendCredit(command) => Message::AmendCredit(credit::encode_amend(command)),
+        Action::AskIncrease(command) => Message::AskIncrease(increase::encode_ask(command)),
+        Action::ApproveIncrease(command) => Message::ApproveIncrease(increase::encode_approve(command)),
+        Action::DenyIncrease(command) => Message::DenyIncrease(increase::encode_deny(command)),
+        &Action::WithdrawIncrease(increase_id) => {
             Message::WithdrawIncrease(v1::WithdrawIncreaseRequest { increase_id, ..Default::default() })
         }
-        Command::EnableInvoices(command) => Message::EnableInvoices(invoice::encode_enable(command)),
-        Command::DisableInvoices(path) => Message::DisableInvoices(v1::DisableInvoicesRequest {
+        Action::EnableInvoices(command) => Message::EnableInvoices(invoice::encode_enable(command)),
+        Action::DisableInvoices(path) => Message::DisableInvoices(v1::DisableInvoicesRequest {
             scope: path.to_string(),
             ..Default::default()
         }),
-        Command::CloseInvoices(command) => Message::CloseInvoices(invoice::encode_close(command)),
-        Command::VoidCredit(command) => Message::VoidCredit(credit::encode_void(command)),
-        Command::CommitActual(command) => Message::Commit(hold::encode_actual(command)),
-        Command::CommitAndClose(command) => {
-            Message::Commit(v1::CommitRequest { close: true, ..hold::encode_commit(command) })
-        }
-        Command::ReserveBooked(command) => Message::Reserve(v1::ReserveRequest {
-            booking_id: command.booking,
-            ..hold::encode_reserve(&command.reserve)
-        }),
-        Command::ReserveShared(command) => Message::Reserve(hold::encode_shared(command)),
-        Command::Forced(forced) => {
-            let mut message = encode(forced.command());
-            *force_mut(&mut message).expect("only these are forced") = true;
-            message
-        }
-        Command::Access(change) => access::into_command(access::encode(change)),
-        Command::Automation(change) => automation::encode_command(change),
-        Command::ApplyWithGrants(command) => {
-            let mut message = encode(command.plan());
-            let (Message::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan), .. })
-            | Message::ApplyAndPrune(v1::ApplyAndPruneRequest { plan: Some(plan), .. })) = &mut message
-            else {
-                unreachable!("it is a plan")
-            };
-            plan.rules =
-                command.rules().iter().map(|(named, rule)| automation::encode_rule(named, rule)).collect();
-            plan.grants = command.grants().iter().map(access::encode_assignment).collect();
-            crate::plan::add_supplement(plan, command.supplement());
-            message
-        }
-        Command::Keyed(keyed) => idempotency::encode_keyed(keyed),
-        Command::ByHoldKey(by_key) => idempotency::encode_by_hold_key(by_key),
-        Command::Batch(_) => unreachable!("a batch is no part of a batch"),
+        Action::CloseInvoices(command) => Message::CloseInvoices(invoice::encode_close(command)),
+        Action::VoidCredit(command) => Message::VoidCredit(credit::encode_void(command)),
+        Action::Access(change) => access::into_command(access::encode(change)),
+        Action::Automation(change) => automation::encode_command(change),
+        Action::Batch(_) => unreachable!("a batch is no part of a batch"),
     }
 }
 

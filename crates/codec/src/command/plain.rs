@@ -1,13 +1,13 @@
 //! Fast path for reservations: encodes and decodes them without building the generated protobuf message. Every node
 //! decodes every reservation, and building the message would cost more than building the command.
 //!
-//! Both directions must give the same result as the generated code. The encoder handles every reservation. The decoder
+//! Both directions must give the same result as the generated code. The encoder handles every [`plain_reserve`]. The decoder
 //! returns `None` for unusual or invalid input and the caller falls back to the generated message, so errors are
 //! reported in one place only.
 
 use std::sync::Arc;
 
-use quorate_ledger::command::{Line, MAX_LINES, Mode, Reserve};
+use quorate_ledger::command::{Action, Line, MAX_LINES, Mode, Reserve};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::value::MAX_LABELS;
 use quorate_ledger::{Command, Labels, Name, Path};
@@ -21,6 +21,13 @@ const WHAT: &str = "a reservation";
 
 /// The field of `BatchCommand` with a reservation.
 pub(super) const RESERVE: u32 = 16;
+
+/// The reservation of a command, if this file can write it.
+#[inline]
+pub(crate) fn plain_reserve(command: &Command) -> Option<&Reserve> {
+    let Action::Reserve(reserve) = &command.action else { return None };
+    (reserve.job.is_none() && !reserve.is_scheduled() && command.if_unchanged.is_none()).then_some(reserve)
+}
 
 /// The fields of the `BatchCommand` with a reservation, canonical.
 pub(crate) fn write_plain_reserve(bytes: &mut Writer<'_>, reserve: &Reserve, key: &str) {
@@ -97,7 +104,7 @@ pub(super) fn read_reserve_request(message: &[u8], resource: &mut Option<Name>) 
         only if more.is_empty() => Arc::new([only]),
         first => std::iter::once(first).chain(more).collect(),
     };
-    let reserve = Command::Reserve(Reserve::with(lines, mode, commit, ttl_ms, tags).ok()?);
+    let reserve = Command::from(Action::Reserve(Reserve::with(lines, mode, commit, ttl_ms, tags).ok()?));
     if key.is_empty() { Some(reserve) } else { crate::idempotency::keyed(key, reserve).ok() }
 }
 
@@ -213,8 +220,7 @@ mod tests {
     }
 
     fn written(command: &Command) -> Option<Vec<u8>> {
-        let Command::Reserve(reserve) = command.unkeyed() else { return None };
-        let key = if let Command::Keyed(keyed) = command { keyed.key().as_str() } else { "" };
+        let (reserve, key) = (plain_reserve(command)?, crate::idempotency::text_of(command));
         let mut bytes = Vec::new();
         write_plain_reserve(&mut Writer(&mut bytes), reserve, key);
         Some(bytes)

@@ -1,16 +1,16 @@
 //! Commands on quotas.
 
-use quorate_ledger::command::{
+use quorate_ledger::command::{Action, 
     AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, OverrideQuota, SetQuota, TransferQuota, UnlockQuota,
 };
 use quorate_ledger::tree::PolicyField;
-use quorate_ledger::{Command, Malformed};
+use quorate_ledger::{Malformed};
 use quorate_proto::v1;
 
 use super::{name, path, time};
 use crate::{mask, number, policy};
 
-pub(super) fn set_quota(message: &v1::SetQuotaRequest) -> Result<Command, Malformed> {
+pub(super) fn set_quota(message: &v1::SetQuotaRequest) -> Result<Action, Malformed> {
     let scope = path("scope", &message.scope)?;
     let resource = name("resource", &message.resource)?;
     let fields = mask::decode("update_mask", message.update_mask.as_ref())?;
@@ -26,7 +26,7 @@ pub(super) fn set_quota(message: &v1::SetQuotaRequest) -> Result<Command, Malfor
         }
         None => policy::decode_new("policy", message.policy.as_ref())?,
     };
-    Ok(Command::SetQuota(Box::new(SetQuota {
+    Ok(Action::SetQuota(Box::new(SetQuota {
         scope,
         resource,
         policy,
@@ -53,14 +53,14 @@ pub(super) fn encode_set_quota(command: &SetQuota) -> v1::SetQuotaRequest {
     }
 }
 
-pub(super) fn adjust_quota(message: &v1::AdjustQuotaRequest) -> Result<Command, Malformed> {
+pub(super) fn adjust_quota(message: &v1::AdjustQuotaRequest) -> Result<Action, Malformed> {
     AdjustQuota::new(
         path("scope", &message.scope)?,
         name("resource", &message.resource)?,
         number::parse("delta", &message.delta)?,
         message.if_version,
     )
-    .map(Command::AdjustQuota)
+    .map(Action::AdjustQuota)
 }
 
 pub(super) fn encode_adjust_quota(command: &AdjustQuota) -> v1::AdjustQuotaRequest {
@@ -73,8 +73,8 @@ pub(super) fn encode_adjust_quota(command: &AdjustQuota) -> v1::AdjustQuotaReque
     }
 }
 
-pub(super) fn delete_quota(message: &v1::DeleteQuotaRequest) -> Result<Command, Malformed> {
-    Ok(Command::DeleteQuota(DeleteQuota {
+pub(super) fn delete_quota(message: &v1::DeleteQuotaRequest) -> Result<Action, Malformed> {
+    Ok(Action::DeleteQuota(DeleteQuota {
         scope: path("scope", &message.scope)?,
         resource: name("resource", &message.resource)?,
         if_version: message.if_version,
@@ -90,14 +90,14 @@ pub(super) fn encode_delete_quota(command: &DeleteQuota) -> v1::DeleteQuotaReque
     }
 }
 
-pub(super) fn lock_quota(message: &v1::LockQuotaRequest) -> Result<Command, Malformed> {
+pub(super) fn lock_quota(message: &v1::LockQuotaRequest) -> Result<Action, Malformed> {
     LockQuota::new(
         path("scope", &message.scope)?,
         name("resource", &message.resource)?,
         &message.reason,
         message.if_version,
     )
-    .map(Command::LockQuota)
+    .map(Action::LockQuota)
 }
 
 pub(super) fn encode_lock_quota(command: &LockQuota) -> v1::LockQuotaRequest {
@@ -110,8 +110,8 @@ pub(super) fn encode_lock_quota(command: &LockQuota) -> v1::LockQuotaRequest {
     }
 }
 
-pub(super) fn unlock_quota(message: &v1::UnlockQuotaRequest) -> Result<Command, Malformed> {
-    Ok(Command::UnlockQuota(UnlockQuota {
+pub(super) fn unlock_quota(message: &v1::UnlockQuotaRequest) -> Result<Action, Malformed> {
+    Ok(Action::UnlockQuota(UnlockQuota {
         scope: path("scope", &message.scope)?,
         resource: name("resource", &message.resource)?,
         if_version: message.if_version,
@@ -127,7 +127,7 @@ pub(super) fn encode_unlock_quota(command: &UnlockQuota) -> v1::UnlockQuotaReque
     }
 }
 
-pub(super) fn override_quota(message: &v1::OverrideQuotaRequest) -> Result<Command, Malformed> {
+pub(super) fn override_quota(message: &v1::OverrideQuotaRequest) -> Result<Action, Malformed> {
     OverrideQuota::new(
         path("scope", &message.scope)?,
         name("resource", &message.resource)?,
@@ -138,7 +138,7 @@ pub(super) fn override_quota(message: &v1::OverrideQuotaRequest) -> Result<Comma
         message.if_version,
     )
     .map(Box::new)
-    .map(Command::OverrideQuota)
+    .map(Action::OverrideQuota)
 }
 
 pub(super) fn encode_override_quota(command: &OverrideQuota) -> v1::OverrideQuotaRequest {
@@ -154,8 +154,8 @@ pub(super) fn encode_override_quota(command: &OverrideQuota) -> v1::OverrideQuot
     }
 }
 
-pub(super) fn cancel_schedule(message: &v1::CancelScheduleRequest) -> Result<Command, Malformed> {
-    Ok(Command::CancelSchedule(CancelSchedule {
+pub(super) fn cancel_schedule(message: &v1::CancelScheduleRequest) -> Result<Action, Malformed> {
+    Ok(Action::CancelSchedule(CancelSchedule {
         scope: path("scope", &message.scope)?,
         resource: name("resource", &message.resource)?,
         id: message.schedule_id,
@@ -173,7 +173,7 @@ pub(super) fn encode_cancel_schedule(command: &CancelSchedule) -> v1::CancelSche
     }
 }
 
-pub(super) fn transfer_quota(message: &v1::TransferQuotaRequest) -> Result<Command, Malformed> {
+pub(super) fn transfer_quota(message: &v1::TransferQuotaRequest) -> Result<Action, Malformed> {
     TransferQuota::new(
         name("resource", &message.resource)?,
         path("from", &message.from)?,
@@ -184,7 +184,7 @@ pub(super) fn transfer_quota(message: &v1::TransferQuotaRequest) -> Result<Comma
         message.if_to_version,
     )
     .map(Box::new)
-    .map(Command::TransferQuota)
+    .map(Action::TransferQuota)
 }
 
 pub(super) fn encode_transfer_quota(command: &TransferQuota) -> v1::TransferQuotaRequest {

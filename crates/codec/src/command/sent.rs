@@ -1,16 +1,15 @@
 //! Commands as clients send them by the thousand, in batches and streams: of a usual reservation no message is made.
 
 use std::ops::Range;
-use std::sync::{Arc, Mutex};
+use std::sync::Arc;
 
 use prost::{DecodeError, Message as _};
-use quorate_ledger::command::MAX_BATCH;
+use quorate_ledger::command::{Action, MAX_BATCH};
 use quorate_ledger::{Command, Name, RequestId};
 use quorate_proto::v1;
 
 use super::plain::{RESERVE, read_reserve_request};
 use crate::batch::Prepared;
-use crate::familiar::{Canonical, Familiar};
 use crate::fields::Fields;
 
 const WHAT: &str = "a batch";
@@ -37,8 +36,6 @@ pub enum Sent {
     Message(Box<v1::BatchCommand>),
 }
 
-/// Ignored; the released [`Reader::new`] takes one.
-pub type SentBefore = Arc<Mutex<Familiar<Canonical>>>;
 
 /// Reads the commands of one caller.
 pub struct Reader {
@@ -50,7 +47,7 @@ pub struct Reader {
 
 impl Reader {
     /// Of somebody who asks for a reason.
-    pub fn new(_: SentBefore, actor: Arc<str>, reason: Arc<str>) -> Self {
+    pub fn new(actor: Arc<str>, reason: Arc<str>) -> Self {
         Self { actor, reason, resource: None }
     }
 
@@ -86,7 +83,7 @@ impl Reader {
 /// Whether a reservation is canonical for certain. Any other is left to the message, which the service normalises.
 #[inline]
 fn is_ascii(command: &Command) -> bool {
-    let Command::Reserve(reserve) = command.unkeyed() else { return false };
+    let Action::Reserve(reserve) = &command.action else { return false };
     let mut tags = reserve.tags.iter().flat_map(|tags| [&tags.job, &tags.consumer]).flatten();
     reserve.lines().iter().all(|line| {
         (line.scope.is_basic() || line.scope.as_str().is_ascii()) && line.resource.as_str().is_ascii()
@@ -177,7 +174,7 @@ mod tests {
             }
             command.encode_to_vec()
         };
-        let reader = || Reader::new(SentBefore::default(), "anna".into(), "why".into());
+        let reader = || Reader::new("anna".into(), "why".into());
         for count in [0, 1, 4, 34, 35, 36, 100] {
             let commands: Vec<_> = (1..=count).map(command).collect();
             let mut all = Vec::new();
@@ -190,7 +187,7 @@ mod tests {
     #[test]
     fn whatever_is_read_without_a_message_is_what_the_message_leads_to() {
         let mut read = 0;
-        let mut reader = Reader::new(SentBefore::default(), "anna".into(), "why".into());
+        let mut reader = Reader::new("anna".into(), "why".into());
         for tag in [0, 300] {
             let bytes = reservation(tag).encode_to_vec();
             assert!(plain(&mut reader, &bytes).is_some());
@@ -214,7 +211,7 @@ mod tests {
         let mut command = reservation(1);
         let Some(Message::Reserve(reserve)) = &mut command.command else { panic!("a reservation") };
         reserve.labels.insert("city".into(), "Zu\u{308}rich".into());
-        let mut reader = Reader::new(SentBefore::default(), "anna".into(), "why".into());
+        let mut reader = Reader::new("anna".into(), "why".into());
         assert_eq!(plain(&mut reader, &command.encode_to_vec()), None);
     }
 

@@ -1,15 +1,15 @@
 //! Commands on templates, and whole plans.
 
-use quorate_ledger::command::{ApplyTemplate, MAX_BATCH, Plan, PutTemplate, TemplateQuota};
-use quorate_ledger::{Command, Malformed};
+use quorate_ledger::command::{Action, ApplyTemplate, MAX_BATCH, Plan, PutTemplate, TemplateQuota};
+use quorate_ledger::{Malformed};
 use quorate_proto::v1;
 
-use super::{name, path};
+use super::{Message, name, path};
 use crate::{plan, policy};
 
-pub(super) fn put_template(message: v1::PutTemplateRequest) -> Result<Command, Malformed> {
+pub(super) fn put_template(message: v1::PutTemplateRequest) -> Result<Action, Malformed> {
     let v1::PutTemplateRequest { name, description, quotas, if_version, .. } = message;
-    planned_template(v1::PlannedTemplate { name, description, quotas, if_version }).map(Command::PutTemplate)
+    planned_template(v1::PlannedTemplate { name, description, quotas, if_version }).map(Action::PutTemplate)
 }
 
 pub(super) fn encode_put_template(command: &PutTemplate) -> v1::PutTemplateRequest {
@@ -17,8 +17,8 @@ pub(super) fn encode_put_template(command: &PutTemplate) -> v1::PutTemplateReque
     v1::PutTemplateRequest { name, description, quotas, if_version, ..Default::default() }
 }
 
-pub(super) fn apply_template(message: &v1::ApplyTemplateRequest) -> Result<Command, Malformed> {
-    Ok(Command::ApplyTemplate(ApplyTemplate {
+pub(super) fn apply_template(message: &v1::ApplyTemplateRequest) -> Result<Action, Malformed> {
+    Ok(Action::ApplyTemplate(ApplyTemplate {
         scope: path("scope", &message.scope)?,
         template: name("template", &message.template)?,
         if_template_version: message.if_template_version,
@@ -34,13 +34,18 @@ pub(super) fn encode_apply_template(command: &ApplyTemplate) -> v1::ApplyTemplat
     }
 }
 
-pub(super) fn apply_plan(message: v1::ApplyPlanRequest) -> Result<Command, Malformed> {
-    let plan = message.plan.ok_or_else(|| Malformed::new("plan", "is missing"))?;
-    plan::decode_command(plan, false, MAX_BATCH)
+pub(super) fn apply_plan(message: Option<v1::Plan>, prune: bool) -> Result<Action, Malformed> {
+    let message = message.ok_or_else(|| Malformed::new("plan", "is missing"))?;
+    Ok(Action::ApplyPlan(Box::new(plan::decode(message, prune, MAX_BATCH)?)))
 }
 
-pub(super) fn encode_apply_plan(plan: &Plan) -> v1::ApplyPlanRequest {
-    v1::ApplyPlanRequest { plan: Some(plan::encode(plan)), ..Default::default() }
+pub(super) fn encode_apply_plan(command: &Plan) -> Message {
+    let plan = Some(plan::encode(command));
+    if command.prune {
+        Message::ApplyAndPrune(v1::ApplyAndPruneRequest { plan, ..Default::default() })
+    } else {
+        Message::ApplyPlan(v1::ApplyPlanRequest { plan, ..Default::default() })
+    }
 }
 
 pub(crate) fn planned_template(message: v1::PlannedTemplate) -> Result<PutTemplate, Malformed> {

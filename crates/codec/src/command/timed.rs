@@ -1,12 +1,12 @@
 //! Commands that spend, price and book.
 
-use quorate_ledger::command::{
+use quorate_ledger::command::{Action, 
     Consume, CountDenials, CreateBooking, NamedCharge, Refund, Repeat, ResetQuota, SetPrice,
 };
 use quorate_ledger::hold::Tags;
 use quorate_ledger::money::COST;
 use quorate_ledger::outcome::QuotaName;
-use quorate_ledger::{Command, Malformed};
+use quorate_ledger::{Malformed};
 use quorate_proto::v1;
 
 use super::hold::{encode_cost, encode_lines, lines, with_cost};
@@ -18,11 +18,11 @@ const INHERIT: &str = "inherit";
 const REQUIRED: &str = "required";
 const OPTIONAL: &str = "optional";
 
-pub(super) fn consume(message: v1::ConsumeRequest) -> Result<Command, Malformed> {
+pub(super) fn consume(message: v1::ConsumeRequest) -> Result<Action, Malformed> {
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let mut command = Consume::new(lines(&message.lines)?, tags, message.force)?;
     (command.used_at, command.is_estimate) = (time(message.used_at_ms), message.estimated);
-    with_cost(Command::Consume(command), &message.cost)
+    with_cost(Action::Consume(command), &message.cost)
 }
 
 pub(super) fn encode_consume(command: &Consume) -> v1::ConsumeRequest {
@@ -40,10 +40,10 @@ pub(super) fn encode_consume(command: &Consume) -> v1::ConsumeRequest {
     }
 }
 
-pub(super) fn refund(message: v1::RefundRequest) -> Result<Command, Malformed> {
+pub(super) fn refund(message: v1::RefundRequest) -> Result<Action, Malformed> {
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     if message.charge_id == 0 {
-        return Refund::new(lines(&message.lines)?, tags, time(message.spent_at_ms)).map(Command::Refund);
+        return Refund::new(lines(&message.lines)?, tags, time(message.spent_at_ms)).map(Action::Refund);
     }
     if tags != Tags::default() || message.spent_at_ms > 0 {
         return Err(Malformed::new(
@@ -58,7 +58,7 @@ pub(super) fn refund(message: v1::RefundRequest) -> Result<Command, Malformed> {
         .transpose()
         .map_err(|it| Malformed::new("charge", it))?;
     Refund::of_charge(NamedCharge { id: message.charge_id, recorded }, lines(&message.lines)?)
-        .map(Command::Refund)
+        .map(Action::Refund)
 }
 
 pub(super) fn encode_refund(command: &Refund) -> v1::RefundRequest {
@@ -78,8 +78,8 @@ pub(super) fn encode_refund(command: &Refund) -> v1::RefundRequest {
     }
 }
 
-pub(super) fn reset_quota(message: &v1::ResetQuotaRequest) -> Result<Command, Malformed> {
-    Ok(Command::ResetQuota(ResetQuota {
+pub(super) fn reset_quota(message: &v1::ResetQuotaRequest) -> Result<Action, Malformed> {
+    Ok(Action::ResetQuota(ResetQuota {
         scope: path("scope", &message.scope)?,
         resource: name("resource", &message.resource)?,
         if_version: message.if_version,
@@ -95,8 +95,8 @@ pub(super) fn encode_reset_quota(command: &ResetQuota) -> v1::ResetQuotaRequest 
     }
 }
 
-pub(super) fn set_price(message: &v1::SetPriceRequest) -> Result<Command, Malformed> {
-    price(message).map(Box::new).map(Command::SetPrice)
+pub(super) fn set_price(message: &v1::SetPriceRequest) -> Result<Action, Malformed> {
+    price(message).map(Box::new).map(Action::SetPrice)
 }
 
 fn markup(message: &v1::SetPriceRequest) -> Result<SetPrice, Malformed> {
@@ -164,7 +164,7 @@ pub(crate) fn encode_set_price(command: &SetPrice) -> v1::SetPriceRequest {
     }
 }
 
-pub(super) fn create_booking(message: &v1::CreateBookingRequest) -> Result<Command, Malformed> {
+pub(super) fn create_booking(message: &v1::CreateBookingRequest) -> Result<Action, Malformed> {
     let zone = timing::decode_zone(&message.tz, &message.tz_rule)
         .map_err(|problem| Malformed::new("tz", problem))?;
     let repeat = match v1::Recurrence::try_from(message.repeat) {
@@ -183,7 +183,7 @@ pub(super) fn create_booking(message: &v1::CreateBookingRequest) -> Result<Comma
         time(message.lapse_after_ms),
         repeat,
     );
-    command.map(Box::new).map(Command::CreateBooking)
+    command.map(Box::new).map(Action::CreateBooking)
 }
 
 pub(super) fn encode_create_booking(command: &CreateBooking) -> v1::CreateBookingRequest {
@@ -204,8 +204,8 @@ pub(super) fn encode_create_booking(command: &CreateBooking) -> v1::CreateBookin
     }
 }
 
-pub(super) fn count_denials(message: &v1::CountDenialsRequest) -> Result<Command, Malformed> {
-    CountDenials::new(decode_counts(&message.counts)?).map(Command::CountDenials)
+pub(super) fn count_denials(message: &v1::CountDenialsRequest) -> Result<Action, Malformed> {
+    CountDenials::new(decode_counts(&message.counts)?).map(Action::CountDenials)
 }
 
 pub(crate) fn decode_counts(counts: &[v1::CountedDenials]) -> Result<Vec<(QuotaName, u64)>, Malformed> {

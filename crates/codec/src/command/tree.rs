@@ -1,13 +1,13 @@
 //! Commands on scopes and resources.
 
-use quorate_ledger::command::{CreateScope, DeleteScope, MoveScope, PatchScope, UpdateScope};
+use quorate_ledger::command::{Action, CreateScope, DeleteScope, MoveScope, UpdateScope};
 use quorate_ledger::tree::{ChildPolicy, Schema};
-use quorate_ledger::{Command, Malformed, Name, Resource, ResourceKind};
+use quorate_ledger::{Malformed, Name, Resource, ResourceKind};
 use quorate_proto::v1;
 
 use super::{encode_labels, labels, name, path};
 
-pub(super) fn create_scope(message: v1::CreateScopeRequest) -> Result<Command, Malformed> {
+pub(super) fn create_scope(message: v1::CreateScopeRequest) -> Result<Action, Malformed> {
     CreateScope::new(
         path("path", &message.path)?,
         kind("kind", &message.kind)?,
@@ -15,7 +15,7 @@ pub(super) fn create_scope(message: v1::CreateScopeRequest) -> Result<Command, M
         schema("schema", &message.schema)?,
         child_policy("child_policy", message.child_policy)?,
     )
-    .map(Command::CreateScope)
+    .map(Action::CreateScope)
 }
 
 pub(super) fn encode_create_scope(command: &CreateScope) -> v1::CreateScopeRequest {
@@ -29,7 +29,7 @@ pub(super) fn encode_create_scope(command: &CreateScope) -> v1::CreateScopeReque
     }
 }
 
-pub(super) fn update_scope(message: v1::UpdateScopeRequest) -> Result<Command, Malformed> {
+pub(super) fn update_scope(message: v1::UpdateScopeRequest) -> Result<Action, Malformed> {
     let v1::UpdateScopeRequest { patch, remove_labels, .. } = message;
     if !patch && !remove_labels.is_empty() {
         return Err(Malformed::new("remove_labels", "needs patch"));
@@ -41,34 +41,25 @@ pub(super) fn update_scope(message: v1::UpdateScopeRequest) -> Result<Command, M
         schema("schema", &message.schema)?,
         child_policy("child_policy", message.child_policy)?,
     )?;
-    Ok(if patch {
-        Command::PatchScope(PatchScope::new(update, remove_labels)?.into())
-    } else {
-        Command::UpdateScope(update)
-    })
+    Ok(Action::UpdateScope(if patch { update.into_patch(remove_labels)? } else { update }))
 }
 
-pub(super) fn encode_patch_scope(command: &PatchScope) -> v1::UpdateScopeRequest {
-    v1::UpdateScopeRequest {
-        patch: true,
-        remove_labels: command.removed.clone(),
-        ..encode_update_scope(&command.update)
-    }
-}
 
 pub(super) fn encode_update_scope(command: &UpdateScope) -> v1::UpdateScopeRequest {
     v1::UpdateScopeRequest {
         path: command.path.to_string(),
         labels: command.labels.as_ref().map(|labels| v1::Labels { labels: encode_labels(labels) }),
+        patch: command.patch.is_some(),
+        remove_labels: command.patch.clone().unwrap_or_default(),
         schema: encode_schema(command.schema.as_ref()),
         child_policy: encode_said_child_policy(command.child_policy).into(),
         ..Default::default()
     }
 }
 
-pub(super) fn move_scope(message: &v1::MoveScopeRequest) -> Result<Command, Malformed> {
+pub(super) fn move_scope(message: &v1::MoveScopeRequest) -> Result<Action, Malformed> {
     MoveScope::new(path("path", &message.path)?, path("to", &message.to)?, message.force)
-        .map(Command::MoveScope)
+        .map(Action::MoveScope)
 }
 
 pub(super) fn encode_move_scope(command: &MoveScope) -> v1::MoveScopeRequest {
@@ -80,12 +71,12 @@ pub(super) fn encode_move_scope(command: &MoveScope) -> v1::MoveScopeRequest {
     }
 }
 
-pub(super) fn delete_scope(message: &v1::DeleteScopeRequest) -> Result<Command, Malformed> {
+pub(super) fn delete_scope(message: &v1::DeleteScopeRequest) -> Result<Action, Malformed> {
     let path = path("path", &message.path)?;
     match (message.if_idle, message.recursive) {
         (true, true) => Err(Malformed::new("if_idle", "cannot be combined with recursive")),
-        (true, false) => Ok(Command::DeleteIdleScope(path)),
-        (false, recursive) => Ok(Command::DeleteScope(DeleteScope { path, recursive })),
+        (true, false) => Ok(Action::DeleteIdleScope(path)),
+        (false, recursive) => Ok(Action::DeleteScope(DeleteScope { path, recursive })),
     }
 }
 
@@ -97,9 +88,9 @@ pub(super) fn encode_delete_scope(command: &DeleteScope) -> v1::DeleteScopeReque
     }
 }
 
-pub(super) fn register_resource(message: &v1::RegisterResourceRequest) -> Result<Command, Malformed> {
+pub(super) fn register_resource(message: &v1::RegisterResourceRequest) -> Result<Action, Malformed> {
     let resource = message.resource.as_ref().ok_or_else(|| Malformed::new("resource", "is missing"))?;
-    decode_resource(resource).map(Command::RegisterResource)
+    decode_resource(resource).map(Action::RegisterResource)
 }
 
 pub(super) fn encode_register_resource(resource: &Resource) -> v1::RegisterResourceRequest {

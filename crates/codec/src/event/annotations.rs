@@ -1,25 +1,25 @@
 //! Writes the cost and the receipt of an event without building their messages, which would take a tenth of applying a
 //! priced spend. The model checks these bytes against `timed::encode_annotations`.
 
-use quorate_ledger::Body;
-use quorate_ledger::event::Itemization;
+use quorate_ledger::event::{BoxedDetails, EventDetails};
 use quorate_ledger::money::{ChargeLine, CostKey, Costing, Posting};
 use quorate_ledger::outcome::Payer;
 use quorate_proto::v1;
 
-use super::timed::is_all_in_body;
 use crate::charge;
 use crate::fields::Writer;
 
-pub(super) fn write(event: &mut Writer<'_>, body: &Body) {
-    let Body::Annotated(annotated) = body else { return };
-    if let Some(cost) = &annotated.cost {
+pub(super) fn write(event: &mut Writer<'_>, details: &BoxedDetails) {
+    if details.is_empty() {
+return;
+}
+    if let Some(cost) = &details.cost {
         event.message(60, |bytes| write_cost(bytes, cost));
     }
-    event.number(61, annotated.booking.unwrap_or_default());
-    prost::encoding::uint64::encode_packed(62, &annotated.broken, event.0);
-    if let Some(itemization) = body.itemization().filter(|it| !is_all_in_body(it)) {
-        event.message(63, |bytes| write_itemization(bytes, itemization));
+    event.number(61, details.booking.unwrap_or_default());
+    prost::encoding::uint64::encode_packed(62, &details.broken, event.0);
+    if details.is_itemized() {
+        event.message(63, |bytes| write_itemization(bytes, details));
     }
 }
 
@@ -51,19 +51,8 @@ fn write_cost(bytes: &mut Writer<'_>, Costing { charges, billing, labels }: &Cos
     bytes.labels(3, labels.iter());
 }
 
-fn write_itemization(bytes: &mut Writer<'_>, itemization: &Itemization) {
-    let Itemization {
-        items,
-        payments,
-        actual_of,
-        scheduled: _,
-        exceptions: _,
-        spent_at,
-        basis,
-        receipt,
-        refunded,
-        reported,
-    } = itemization;
+fn write_itemization(bytes: &mut Writer<'_>, details: &EventDetails) {
+    let EventDetails { items, payments, actual_of, spent_at, basis, receipt, refunded, reported, .. } = details;
     for item in items {
         with_key(bytes, 1, item.key, |bytes| {
             (4..)

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use quorate_ledger::event::{EventLine, HoldAfter, Overrun, OverrunReason, Reserved, Scheduled};
+use quorate_ledger::event::{EventDetails, EventLine, HoldAfter, Overrun, OverrunReason, Reserved, };
 use quorate_ledger::hold::{HoldFlags, Origin};
 use quorate_ledger::pool::Scheduling;
 use quorate_ledger::{Body, ResourceId, Revision, ScopeId};
@@ -13,10 +13,9 @@ use crate::command::{name, path};
 use crate::hold::{decode_tags, encode_tags};
 use crate::{Corrupt, number, rejection, required, sharing};
 
-pub(super) fn encode(body: &Body) -> Message {
-    let scheduled = body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
-    match body.plain() {
-        Body::Reserved(reserved) => Message::Reserved(encode_reserved(reserved, scheduled)),
+pub(super) fn encode(body: &Body, details: &EventDetails) -> Message {
+    match body {
+        Body::Reserved(reserved) => Message::Reserved(encode_reserved(reserved, details)),
         Body::Committed { hold, origin, after, overruns } => Message::Committed(v1::Committed {
             hold_id: *hold,
             after: after.as_ref().map(encode_after),
@@ -36,7 +35,7 @@ pub(super) fn encode(body: &Body) -> Message {
         Body::Renewed { hold, origin, expires_at } => Message::Renewed(v1::Renewed {
             hold_id: *hold,
             expires_at_ms: expires_at.get(),
-            terms: scheduled.and_then(|it| sharing::encode_job(&it.job)),
+            terms: details.job.as_ref().and_then(sharing::encode_job),
             origin: Some(encode_origin(origin)),
         }),
         Body::CostStarted { hold, origin } => {
@@ -102,12 +101,12 @@ pub(super) fn decode(message: Message, revision: Revision, decimals: Decimals<'_
     })
 }
 
-fn encode_reserved(reserved: &Reserved, scheduled: Option<&Scheduled>) -> v1::Reserved {
+fn encode_reserved(reserved: &Reserved, details: &EventDetails) -> v1::Reserved {
     let Scheduling { priority, preemptible, confirm_release } =
-        scheduled.map(|scheduled| scheduled.scheduling).unwrap_or_default();
+        details.scheduling;
     let HoldFlags { lasting, defer_cost, lease } =
-        scheduled.map(|scheduled| scheduled.flags).unwrap_or_default();
-    let queued = scheduled.and_then(|scheduled| scheduled.queued.as_ref());
+        details.flags;
+    let queued = details.queued.as_ref();
     let (job, consumer, labels) = encode_tags(reserved.tags.as_deref());
     let granted = reserved.granted.iter().flatten().map(|amount| number::write(*amount));
     v1::Reserved {
@@ -127,36 +126,29 @@ fn encode_reserved(reserved: &Reserved, scheduled: Option<&Scheduled>) -> v1::Re
         lasting,
         defer_cost,
         lease,
-        terms: scheduled.and_then(|it| sharing::encode_job(&it.job)),
-        name: scheduled.and_then(|it| it.name.as_deref()).unwrap_or_default().to_owned(),
+        terms: details.job.as_ref().and_then(sharing::encode_job),
+        name: details.name.as_deref().unwrap_or_default().to_owned(),
         queued_at_ms: queued.map(|(time, _)| *time),
         actor: queued.map(|(_, actor)| actor.to_string()).unwrap_or_default(),
     }
 }
 
-/// `None` for a firm hold without flags, job terms or a name that did not wait.
-pub(super) fn decode_scheduled(message: Option<&Message>) -> Result<Option<Scheduled>, Corrupt> {
-    let it = match message {
-        Some(Message::Reserved(it @ v1::Reserved { priority, preemptible, confirm_release, .. })) => {
-            Scheduled {
-                flags: HoldFlags { lasting: it.lasting, defer_cost: it.defer_cost, lease: it.lease },
-                scheduling: Scheduling {
-                    priority: *priority,
-                    preemptible: *preemptible,
-                    confirm_release: *confirm_release,
-                },
-                job: sharing::decode_job(it.terms)?,
-                name: sharing::decode_name(&it.name),
-                queued: it.queued_at_ms.map(|time| (time, it.actor.as_str().into())),
-            }
+/// Adds the details that are encoded within a `Reserved` or a `Renewed`.
+pub(super) fn decode_terms(message: &Message, details: &mut EventDetails) -> Result<(), Corrupt> {
+    let job = match message {
+        Message::Reserved(reserved) => {
+            let &v1::Reserved { priority, preemptible, confirm_release, lasting, defer_cost, lease, .. } = reserved;
+            details.flags = HoldFlags { lasting, defer_cost, lease };
+            details.scheduling = Scheduling { priority, preemptible, confirm_release };
+            details.name = sharing::decode_name(&reserved.name);
+            details.queued = reserved.queued_at_ms.map(|time| (time, reserved.actor.as_str().into()));
+            reserved.terms
         }
-        Some(Message::Renewed(it)) => {
-            Scheduled { job: sharing::decode_job(it.terms)?, ..Scheduled::default() }
-        }
-        _ => return Ok(None),
+        Message::Renewed(renewed) => renewed.terms,
+        _ => return Ok(()),
     };
-    let has_terms = it.flags.any() || it.job.any() || it.name.is_some();
-    Ok((it.scheduling.preemptible || has_terms || it.queued.is_some()).then_some(it))
+    details.job = Some(sharing::decode_job(job)?).filter(|job| job.any());
+    Ok(())
 }
 
 fn decode_reserved(

@@ -33,7 +33,7 @@ pub use entry::{Recorded, decode_entry};
 pub use names::names_scope;
 use quorate_ledger::access::Identity;
 use quorate_ledger::command::UpgradeCluster;
-use quorate_ledger::event::{Annotated, CreditChange, EpochCause, KeyedCause, Part, Touched};
+use quorate_ledger::event::{CreditChange, EpochCause, KeyedCause, Part, Touched};
 use quorate_ledger::tree::Clocks;
 use quorate_ledger::{Amount, Body, Cause, Event, RequestId, ResourceId, ScopeId};
 use quorate_proto::v1;
@@ -95,7 +95,7 @@ pub fn encode(event: &Event, position: Position) -> v1::Event {
         touched: event.touched.iter().map(encode_touched).collect(),
         part: event.part.map(|part| v1::Part { index: part.index, of: part.of }),
         body: Some(encode_body(event)),
-        ..timed::encode_annotations(&event.body)
+        ..timed::encode_annotations(&event.details)
     }
 }
 
@@ -144,45 +144,34 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
             let mut key = idempotency::key("key", &message.key).map_err(Corrupt::from_malformed(WHAT))?;
             key.own(&identity);
             let key_fingerprint = array(&message.key_fingerprint, WHAT, "key_fingerprint")?;
-            Cause::Keyed(Arc::new(KeyedCause::from_fields(id, fingerprint, actor, key, key_fingerprint)))
+            Cause::Keyed(Arc::new(KeyedCause { id, fingerprint, actor, key, key_fingerprint }))
         }
     };
-    let scheduled = hold::decode_scheduled(message.body.as_ref())?;
-    let exceptions = policy::decode_exceptions(message.body.as_ref(), decimals)?;
-    let annotated = Annotated {
-        body: decode_body(required(message.body, WHAT, "the body")?, message.revision, decimals)?,
-        cost: message.cost.map(|cost| cost::decode(cost, decimals)).transpose()?,
-        booking: Some(message.booking_id).filter(|id| *id > 0),
-        broken: message.broken_booking_ids,
-    };
-    let mut body = annotated.into_body();
-    if let Some(itemization) = &message.itemization {
-        *body.itemization_mut() = cost::decode_itemization(itemization)?;
-    }
-    if scheduled.is_some() {
-        body.itemization_mut().scheduled = scheduled;
-    }
-    if exceptions.is_some() {
-        body.itemization_mut().exceptions = exceptions;
-    }
+    let body = required(message.body, WHAT, "the body")?;
+    let mut details = message.itemization.as_ref().map(cost::decode_itemization).transpose()?.unwrap_or_default();
+    details.cost = message.cost.map(|cost| cost::decode(cost, decimals)).transpose()?;
+    details.booking = Some(message.booking_id).filter(|id| *id > 0);
+    details.broken = message.broken_booking_ids;
+    details.exceptions = policy::decode_exceptions(&body, decimals)?;
+    hold::decode_terms(&body, &mut details)?;
     let touched = message.touched.into_iter().map(|touched| decode_touched(touched, decimals));
     Ok(Event {
         revision: message.revision,
         time: message.log_time_ms,
         cause,
         part: message.part.map(|part| Part { index: part.index, of: part.of }),
+        body: decode_body(body, message.revision, decimals)?,
         touched: touched.collect::<Result<_, _>>()?,
-        body,
+        details: details.into(),
     })
 }
 
 fn encode_body(event: &Event) -> Message {
-    let body = event.body.plain();
+    let body = &event.body;
     match body {
         Body::Increase(event) => Message::IncreaseChanged(crate::increase::encode_event(event)),
         Body::Invoice(event) => crate::invoice::encode_event(event),
         Body::Credit(event) => credit::encode_event(event),
-        Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
         Body::Consumed(_)
         | Body::Refunded { .. }
         | Body::QuotaReset { .. }
@@ -213,7 +202,7 @@ fn encode_body(event: &Event) -> Message {
         | Body::OverrideSwitched { .. }
         | Body::ClockEnded { .. }
         | Body::QuotaTransferred { .. }
-        | Body::TransferReturned { .. } => policy::encode(&event.body),
+        | Body::TransferReturned { .. } => policy::encode(body, event.details.exceptions.as_deref()),
         Body::Reserved(_)
         | Body::Committed { .. }
         | Body::Released { .. }
@@ -221,7 +210,7 @@ fn encode_body(event: &Event) -> Message {
         | Body::Renewed { .. }
         | Body::CostStarted { .. }
         | Body::LeaseReported { .. }
-        | Body::Resized { .. } => hold::encode(&event.body),
+        | Body::Resized { .. } => hold::encode(body, &event.details),
         Body::Automation(event) => automation::encode_event(event),
         Body::AccessChanged(change) => {
             Message::AccessChanged(v1::AccessChanged { change: Some(access::encode(change)) })

@@ -9,9 +9,8 @@ use quorate_proto::v1;
 use super::{Decimals, Message, WHAT, decode_amount, decode_optional, encode_optional};
 use crate::{Corrupt, policy, rejection, required};
 
-pub(super) fn encode(body: &Body) -> Message {
-    let exceptions = body.itemization().and_then(|it| it.exceptions.as_deref());
-    match body.plain() {
+pub(super) fn encode(body: &Body, exceptions: Option<&Exceptions>) -> Message {
+    match body {
         Body::QuotaSet { scope, resource, policy, version, previous, drain, scheduled } => {
             Message::QuotaSet(v1::QuotaSet {
                 scope_id: scope.0,
@@ -279,10 +278,10 @@ fn decode_clock_kind(clock: i32) -> Result<ClockKind, Corrupt> {
 }
 
 pub(super) fn decode_exceptions(
-    message: Option<&Message>,
+    message: &Message,
     decimals: Decimals<'_>,
 ) -> Result<Option<Box<Exceptions>>, Corrupt> {
-    let Some(Message::QuotaSet(v1::QuotaSet { resource_id, exceptions: Some(exceptions), .. })) = message
+    let Message::QuotaSet(v1::QuotaSet { resource_id, exceptions: Some(exceptions), .. }) = message
     else {
         return Ok(None);
     };

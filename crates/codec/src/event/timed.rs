@@ -1,6 +1,6 @@
 //! What was spent, priced and booked.
 
-use quorate_ledger::event::{EventLine, Itemization, PriceListed, Spend};
+use quorate_ledger::event::{EventDetails, EventLine, PriceListed, Spend};
 use quorate_ledger::money::{PriceKey, PriceStep};
 use quorate_ledger::pool::BookingEnd;
 use quorate_ledger::value::Window;
@@ -15,35 +15,20 @@ use crate::rejection::{decode_name, decode_path, decode_quota, encode_quota};
 use crate::{Corrupt, booking, cost, number};
 
 /// An event with only the fields that prices and bookings add.
-pub(super) fn encode_annotations(body: &Body) -> v1::Event {
-    let Body::Annotated(annotated) = body else { return v1::Event::default() };
+pub(super) fn encode_annotations(details: &EventDetails) -> v1::Event {
     v1::Event {
-        cost: annotated.cost.as_ref().map(cost::encode),
-        itemization: body
-            .itemization()
-            .filter(|itemization| !is_all_in_body(itemization))
-            .map(cost::encode_itemization),
-        booking_id: annotated.booking.unwrap_or_default(),
-        broken_booking_ids: annotated.broken.clone(),
+        cost: details.cost.as_ref().map(cost::encode),
+        itemization: details.is_itemized().then(|| cost::encode_itemization(details)),
+        booking_id: details.booking.unwrap_or_default(),
+        broken_booking_ids: details.broken.clone(),
         ..Default::default()
     }
 }
 
-/// Whether [`encode_annotations`] adds no field.
+/// Whether [`encode_annotations`] adds no field. The other details are encoded within the body.
 #[inline]
-pub(super) fn has_no_annotations(body: &Body) -> bool {
-    let Body::Annotated(annotated) = body else { return true };
-    annotated.cost.is_none()
-        && annotated.booking.is_none()
-        && annotated.broken.is_empty()
-        && body.itemization().is_none_or(is_all_in_body)
-}
-
-/// The queue data is encoded in `Reserved`, and exceptions in `QuotaSet`.
-pub(super) fn is_all_in_body(itemization: &Itemization) -> bool {
-    let (scheduled, exceptions) = (itemization.scheduled.clone(), itemization.exceptions.clone());
-    (scheduled.is_some() || exceptions.is_some())
-        && *itemization == Itemization { scheduled, exceptions, ..Itemization::default() }
+pub(super) fn has_no_annotations(details: &EventDetails) -> bool {
+    details.cost.is_none() && details.booking.is_none() && details.broken.is_empty() && !details.is_itemized()
 }
 
 pub(super) fn encode(body: &Body) -> Message {

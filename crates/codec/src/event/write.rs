@@ -163,7 +163,7 @@ pub(super) fn write_trailer(bytes: &mut Writer<'_>, event: &Event) {
         bytes.text(KEY, cause.key.as_str());
         bytes.bytes(KEY + 1, &cause.key_fingerprint);
     }
-    super::annotations::write(bytes, &event.body);
+    super::annotations::write(bytes, &event.details);
 }
 
 /// The parts of a signed actor after the actor itself.
@@ -174,15 +174,11 @@ pub(super) fn write_identity<'a>(bytes: &mut Writer<'_>, parts: impl Iterator<It
     }
 }
 
-/// The body without its wrappers, unless their queue data is encoded in it.
-pub(super) fn unwrapped(body: &Body) -> &Body {
-    if body.itemization().is_some_and(|it| it.scheduled.is_some()) { body } else { body.plain() }
-}
 
 /// The field of an event that says what was decided.
 pub(super) fn write_body(bytes: &mut Writer<'_>, event: &Event) {
-    match unwrapped(&event.body) {
-        Body::Reserved(reserved) => {
+    match &event.body {
+        Body::Reserved(reserved) if !event.details.has_hold_terms() => {
             bytes.message(RESERVED, |bytes| write_reserved(bytes, reserved));
         }
         Body::Committed { hold, origin, after, overruns } if overruns.is_empty() => {

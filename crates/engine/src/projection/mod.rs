@@ -110,7 +110,6 @@ pub trait Projection: Send {
     fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError>;
 
     /// Adds one step of background work to a batch that may not be written.
-    #[doc(hidden)]
     fn upkeep(
         &mut self,
         _views: &Views<'_>,

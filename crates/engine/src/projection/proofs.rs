@@ -50,7 +50,6 @@ const LEVELS: u8 = 8;
 const CURSOR: [u8; 1] = [0xfe];
 
 /// The leaves that are pruned together.
-#[doc(hidden)]
 pub const TILE_LEAVES: u64 = 1 << HEIGHT;
 
 /// The first tile of level 0 after the pruned ones.
@@ -59,7 +58,6 @@ fn first_kept(views: &Views<'_>) -> Result<u64, ProjectionError> {
 }
 
 /// The keys of the pruned tiles in their space.
-#[doc(hidden)]
 pub fn pruned_keys(store: &dyn StateStore) -> Result<Range<Vec<u8>>, ProjectionError> {
     let views = Views::new(store, ABOUT);
     Ok(views.key(&key(0, 1))..views.key(&key(0, first_kept(&views)?)))
@@ -237,13 +235,11 @@ impl<'a> Tree<'a> {
     }
 
     /// After an error: the pruned tile that caused it. Without one the tree is damaged.
-    #[doc(hidden)]
     pub fn missed_tile(&self) -> Option<u64> {
         Some(self.missed.load(Ordering::Relaxed)).filter(|tile| *tile > 0)
     }
 
     /// Takes the leaves of a pruned tile, if they fit the tree.
-    #[doc(hidden)]
     pub fn restore(&mut self, tile: u64, leaves: &[Hash]) -> Result<(), ProjectionError> {
         if leaves.len() == WIDTH && merkle::above(leaves.to_vec()) == self.node(HEIGHT, tile)? {
             self.restored.insert(tile, leaves.iter().flat_map(|leaf| leaf.0).collect());

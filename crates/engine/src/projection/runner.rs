@@ -156,7 +156,6 @@ impl Runner {
     }
 
     /// The projections that have panicked, unless they are about to be retried.
-    #[doc(hidden)]
     pub fn failed(&self) -> Vec<&'static str> {
         let failed = self.slots.iter().filter(|slot| slot.has_failed);
         failed.map(|slot| slot.projection.about().name).filter(|name| !self.asked.contains(name)).collect()
@@ -176,7 +175,6 @@ impl Runner {
     }
 
     /// Replaces a projection by a seed, and goes on from there. Gives the seed back if that has to wait.
-    #[doc(hidden)]
     pub fn replace(&mut self, seed: Seed) -> Result<Option<Seed>, ProjectionError> {
         let (about, head) = (seed.about, self.journal.head());
         if !self.to_write.is_empty() || self.generation != self.journal.generation() || seed.revision > head {
@@ -274,7 +272,6 @@ impl Runner {
     }
 
     /// One step of [`Upkeep`] for each projection. True if there may be more to do.
-    #[doc(hidden)]
     pub fn upkeep(
         &mut self,
         retention: Retention,

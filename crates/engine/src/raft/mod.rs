@@ -117,7 +117,6 @@ pub async fn start(
 
 /// Signals each change of the vote, the role, the leader or the membership, and closes when the engine ends. The server
 /// metrics themselves also change with each append that a follower receives.
-#[doc(hidden)]
 pub fn role_changes(raft: &Raft) -> watch::Receiver<()> {
     let (changes, receiver) = watch::channel(());
     let mut metrics = raft.server_metrics();

@@ -82,7 +82,6 @@ impl Peers {
     }
 
     /// The same for a node that knows its cluster version.
-    #[doc(hidden)]
     pub fn at_version(net: Arc<dyn Net>, cluster: &str, me: NodeId, version: SharedVersion) -> Arc<Self> {
         let book = AddressBook::new(me);
         Arc::new(Self {
@@ -101,18 +100,15 @@ impl Peers {
         self.me
     }
 
-    #[doc(hidden)]
     pub fn address_book(&self) -> &AddressBook {
         &self.book
     }
 
-    #[doc(hidden)]
     pub fn stalls(&self) -> &Stalls {
         &self.stalls
     }
 
     /// Why this node has no quorum, if it has none.
-    #[doc(hidden)]
     pub fn quorum_problem(&self) -> Option<String> {
         self.quorum_problem.lock().expect("nothing panics while it holds the problem").clone()
     }
@@ -128,14 +124,12 @@ impl Peers {
     }
 
     /// The next calls to an address make new connections. Calls in flight go on.
-    #[doc(hidden)]
     pub fn disconnect(&self, address: &str) {
         let mut channels = self.channels.lock().expect("nothing panics while it holds the connections");
         channels.retain(|(to, ..), _| to != address);
     }
 
     /// The same if the address has a name, which may have led elsewhere when the connections were made.
-    #[doc(hidden)]
     pub fn resolve_again(&self, address: &str) {
         if address.parse::<SocketAddr>().is_err() {
             self.disconnect(address);
@@ -262,7 +256,6 @@ impl Recognize {
         Self { cluster: cluster.into(), me, key: key.into(), faults, version: SharedVersion::default() }
     }
 
-    #[doc(hidden)]
     pub fn at_version(self, version: SharedVersion) -> Self {
         Self { version, ..self }
     }

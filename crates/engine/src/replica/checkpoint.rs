@@ -91,7 +91,6 @@ impl Replica {
     }
 
     /// Writes a checkpoint while entries and reads go on. Waits for an install of a snapshot, and for readers of rows.
-    #[doc(hidden)]
     pub async fn checkpoint_in_steps(&self) -> Result<(), StoreError> {
         self.is_checkpoint_due.store(true, SeqCst);
         let mut applied = self.progress.borrow().index;

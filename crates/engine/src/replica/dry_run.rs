@@ -29,7 +29,6 @@ impl Replica {
     }
 
     /// Decides each reservation as if it were the only one, and returns the revision. Reads and entries wait meanwhile.
-    #[doc(hidden)]
     pub fn dry_run_each(
         &self,
         time: LogTime,

@@ -64,7 +64,6 @@ impl SharedEpochs {
 }
 
 impl Replica {
-    #[doc(hidden)]
     pub fn epochs(&self) -> &SharedEpochs {
         &self.version.epochs
     }

@@ -28,7 +28,6 @@ pub struct Frozen {
 
 impl Replica {
     /// No entry is applied while the rows that changed are written. That takes no sync.
-    #[doc(hidden)]
     pub async fn freeze(&self) -> Result<Frozen, StoreError> {
         // So that little is left to write under the lock.
         self.checkpoint_in_steps().await?;

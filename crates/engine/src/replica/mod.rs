@@ -96,7 +96,6 @@ pub enum Written {
 }
 
 /// Sees applied events under the lock of the state, so it must be quick and must not read the replica.
-#[doc(hidden)]
 pub type EventObserver = Box<dyn Fn(&[Event]) + Send + Sync>;
 
 /// What has been applied on this node; shared by the state machine, which alone writes, and
@@ -132,7 +131,6 @@ pub struct Replica {
     observer: OnceLock<EventObserver>,
     /// The clock of this node, which applying must not know of.
     #[cfg(feature = "planted-bugs")]
-    #[doc(hidden)]
     pub local_clock: OnceLock<Arc<dyn quorate_base::clock::Clock>>,
 }
 
@@ -191,7 +189,6 @@ impl Replica {
     }
 
     /// Passes the events of later entries to an observer. Only the first call has an effect.
-    #[doc(hidden)]
     pub fn observe_events(&self, observer: EventObserver) {
         self.observer.get_or_init(|| observer);
     }
@@ -208,7 +205,6 @@ impl Replica {
     }
 
     /// Whether everything is being replaced by a snapshot, or was since a generation.
-    #[doc(hidden)]
     pub fn is_replaced_since(&self, generation: u64) -> bool {
         !generation.is_multiple_of(2) || self.generation() != generation
     }
@@ -304,7 +300,6 @@ impl Replica {
     }
 
     /// Indexes some holds, unless the state is in use: no reader or entry queues behind this.
-    #[doc(hidden)]
     pub fn try_index_holds(&self, most: usize) -> bool {
         self.current.try_write().map(|mut current| current.state.index_holds(most)).is_ok()
     }
@@ -321,7 +316,7 @@ impl Replica {
             EntryBody::Batch(packed) => Some(batch::unpack(packed)?),
             EntryBody::Blank | EntryBody::Membership(_) => None,
         };
-        let reader = payload.as_deref().map(|bytes| self.or_stop(id, bytes, || Reader::open(bytes, None)));
+        let reader = payload.as_deref().map(|bytes| self.or_stop(id, bytes, || Reader::open(bytes)));
         let reader = reader.transpose()?;
         let (_applying, writing) = (self.applying(), self.writing());
         let mut current = self.current_mut();

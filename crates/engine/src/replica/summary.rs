@@ -56,7 +56,7 @@ impl CommandSummary {
     fn new(request: &Request) -> Self {
         let (actor, identity) = Identity::of(&request.actor);
         Self {
-            verb: request.command.verb(),
+            verb: request.command.action.verb(),
             request_id: request.id.to_string(),
             actor: actor.to_owned(),
             principal: identity.principal.to_owned(),

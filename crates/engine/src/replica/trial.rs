@@ -28,7 +28,7 @@ impl Trial {
         let (current, mut discarded) = (&mut *self.0, Batch::default());
         attempt(|| {
             let payload = batch::unpack(packed)?;
-            let reader = Reader::open(&payload, None)?;
+            let reader = Reader::open(&payload)?;
             current.time = current.time.max(reader.part().stamp.time);
             let stamp = Stamp { time: current.time, ..reader.part().stamp };
             epoch::start_pending(current, &payload, &mut discarded)?;

@@ -43,7 +43,6 @@ impl SharedVersion {
 
 impl Replica {
     /// Rises whenever somebody's rights may have changed; 0 while authentication has never been on.
-    #[doc(hidden)]
     pub fn access_generation(&self) -> u64 {
         self.version.access[1].load(Ordering::Acquire)
     }
@@ -57,7 +56,11 @@ impl Replica {
         }
     }
 
-    #[doc(hidden)]
+    /// The cluster version, without the lock of the state.
+    pub fn version(&self) -> Version {
+        self.version.get()
+    }
+
     pub fn shared_version(&self) -> SharedVersion {
         self.version.clone()
     }

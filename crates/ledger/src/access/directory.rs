@@ -14,7 +14,6 @@ pub type PrincipalId = u64;
 
 /// Somebody who has a key or a grant.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Principal {
     /// Of its row.
     pub id: PrincipalId,
@@ -27,7 +26,6 @@ pub struct Principal {
 }
 
 impl Principal {
-    #[doc(hidden)]
     pub fn from_fields(
         id: PrincipalId,
         name: PrincipalName,
@@ -40,7 +38,6 @@ impl Principal {
 
 /// What is known of an API key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ApiKey {
     /// Of its token.
     pub hash: TokenHash,
@@ -51,15 +48,12 @@ pub struct ApiKey {
     /// From when on it is refused.
     pub expires_at: Option<LogTime>,
     /// Unknown for a key from before cluster version 14.
-    #[doc(hidden)]
     pub origin: Option<KeyOrigin>,
     /// After a rotation with an overlap: the old token, and its end.
-    #[doc(hidden)]
     pub previous: Option<(TokenHash, LogTime)>,
 }
 
 impl ApiKey {
-    #[doc(hidden)]
     pub fn from_fields(
         hash: TokenHash,
         home: Option<ScopeId>,
@@ -76,7 +70,6 @@ impl ApiKey {
     }
 
     /// The time from which one of its tokens is refused.
-    #[doc(hidden)]
     pub fn end_of(&self, hash: &TokenHash) -> Option<LogTime> {
         self.previous.filter(|(old, _)| old == hash).map(|(_, end)| end).or(self.expires_at)
     }

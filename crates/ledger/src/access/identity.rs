@@ -73,16 +73,11 @@ impl PrincipalName {
     }
 
     /// Whether an OIDC issuer can have this name.
-    #[doc(hidden)]
     pub fn is_issuer_name(name: &str) -> bool {
         (1..=32).contains(&name.len())
             && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
     }
 
-    /// Whether it belongs to a named issuer, which needs cluster version 14.
-    pub(crate) fn has_issuer(&self) -> bool {
-        issuer_of(&self.0).is_some()
-    }
 
     /// As text.
     pub fn as_str(&self) -> &str {
@@ -152,7 +147,6 @@ impl<'a> Identity<'a> {
     }
 
     /// As [`Identity::sign`], for what was stored: a separator in one part would pass for the next part.
-    #[doc(hidden)]
     pub fn try_sign(&self, actor: &str) -> Result<Arc<str>, &'static str> {
         match [actor, self.principal, self.credential].iter().chain(&self.groups).any(|part| is_signed(part))
         {
@@ -162,7 +156,6 @@ impl<'a> Identity<'a> {
     }
 
     /// The principal of one of its groups. A group belongs to the issuer of the subject.
-    #[doc(hidden)]
     pub fn group_principal(&self, group: &str) -> String {
         match issuer_of(self.principal) {
             Some(issuer) => format!("group/{issuer}:{group}"),
@@ -171,13 +164,11 @@ impl<'a> Identity<'a> {
     }
 
     /// The group with which a key of a tenant signs.
-    #[doc(hidden)]
     pub fn group_of_tenant(tenant: &str) -> String {
         format!("{TENANT}{tenant}")
     }
 
     /// The principal whose limits it shares; mostly itself.
-    #[doc(hidden)]
     pub fn tenant(&self) -> &'a str {
         self.tenant_group().unwrap_or(self.principal)
     }

@@ -4,7 +4,6 @@ use super::{Directory, Principal, PrincipalId, PrincipalName};
 use crate::ScopeId;
 
 /// Where an API key comes from.
-#[doc(hidden)]
 #[derive(Debug, Clone, Default, PartialEq, Eq)]
 pub struct KeyOrigin {
     /// The principal that made it.
@@ -18,7 +17,6 @@ pub struct KeyOrigin {
 }
 
 impl Principal {
-    #[doc(hidden)]
     pub fn origin(&self) -> Option<&KeyOrigin> {
         self.key.as_ref()?.origin.as_ref()
     }

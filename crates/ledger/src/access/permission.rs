@@ -7,7 +7,6 @@ macro_rules! permissions {
     ($($(#[$doc:meta])* $variant:ident = $name:literal,)*) => {
         /// One kind of thing that a role allows. The order is stored: a new one goes last.
         #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-        #[non_exhaustive]
         pub enum Permission { $($(#[$doc])* $variant,)* }
 
         impl Permission {

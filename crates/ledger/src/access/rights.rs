@@ -101,19 +101,16 @@ impl Rights {
     }
 
     /// The subtrees that came to their paths after a revision: what was there then is not theirs.
-    #[doc(hidden)]
     pub fn arrived_after(&self, revision: Revision) -> impl Iterator<Item = &Path> {
         self.arrivals.iter().filter(move |(_, arrived)| *arrived > revision).map(|(path, _)| path)
     }
 
     /// The revision since which no other scope has been at the path of one of the subtrees.
-    #[doc(hidden)]
     pub fn last_arrival(&self) -> Revision {
         self.arrivals.iter().map(|(_, arrived)| *arrived).max().unwrap_or(0)
     }
 
     /// Without those subtrees; `None` if there are none.
-    #[doc(hidden)]
     pub fn as_of(&self, revision: Revision) -> Option<Self> {
         self.arrived_after(revision).next()?;
         let mut subtrees = self.subtrees.clone();

@@ -6,7 +6,7 @@ use quorate_base::reason;
 
 use super::Recorder;
 use crate::automation::{Assignment, Named, Source};
-use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Reservation};
+use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Reserve};
 use crate::decide::quota::{automatic, exceptions};
 use crate::event::{AutomationEvent, RuleApplied};
 use crate::{
@@ -111,7 +111,7 @@ impl Recorder<'_> {
             let Ok(decision) = automatic::assign(self.context(), scope, resource, policy) else {
                 return Source::Blocked;
             };
-            self.record(Decision { exceptions, ..decision });
+            self.record(decision.edited(|details| details.exceptions = exceptions));
         }
         source
     }
@@ -126,7 +126,7 @@ impl Recorder<'_> {
         }
         let resource = self.state.resource(resource).name.clone();
         let command = DeleteQuota { scope: scope.path.clone(), resource, if_version: None };
-        decide::operation(self.context(), &Action::DeleteQuota(&command).into())
+        decide::command(self.context(), &Action::DeleteQuota(command).into())
             .map(|decision| self.record(decision))
             .is_ok()
     }
@@ -137,14 +137,14 @@ impl Recorder<'_> {
     }
 
     /// Makes the missing scopes of a batch of spends and refunds, unless one spend could not name as many.
-    pub(crate) fn auto_create_for_batch(&mut self, action: &Action<'_>) -> Result<bool, Rejection> {
-        let Action::Batch(batch) = *action else { return Ok(false) };
+    pub(crate) fn auto_create_for_batch(&mut self, action: &Action) -> Result<bool, Rejection> {
+        let Action::Batch(batch) = action else { return Ok(false) };
         if !self.state.has(rules::BATCH_AUTO_CREATE) || self.state.automation.rules.is_empty() {
             return Ok(false);
         }
         let (mut missing, mut resources) = (BTreeSet::new(), BTreeSet::new());
-        for command in batch {
-            let lines = match command.operation().action {
+        for command in batch.commands() {
+            let lines = match &command.action {
                 Action::Consume(consume) => &consume.lines,
                 Action::Refund(_) => continue,
                 _ => return Ok(false),
@@ -159,14 +159,14 @@ impl Recorder<'_> {
 
     /// Makes the `missing` scopes of a reserve or a spend with their quotas, all or none, and says whether it did.
     #[cold]
-    pub(crate) fn auto_create(&mut self, action: &Action<'_>, missing: &[Path]) -> Result<bool, Rejection> {
+    pub(crate) fn auto_create(&mut self, action: &Action, missing: &[Path]) -> Result<bool, Rejection> {
         let resources: BTreeSet<&Name> = match action {
             _ if self.state.automation.rules.is_empty() => return Ok(false),
-            Action::Reserve(it) => it.terms.choices().flatten().map(|line| &line.resource).collect(),
+            Action::Reserve(it) => it.choices().flatten().map(|line| &line.resource).collect(),
             Action::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
             _ => return Ok(false),
         };
-        if let Action::Reserve(Reservation { booking: Some(id), wait_ms, .. }) = action {
+        if let Action::Reserve(Reserve { booking: Some(id), wait_ms, .. }) = action {
             let has_rule = |path| self.state.auto_create_cap(path).is_some();
             if !self.state.has(rules::BOOKED_AUTO_CREATE) || !missing.iter().all(has_rule) {
                 return Ok(false);

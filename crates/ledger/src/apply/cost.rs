@@ -2,8 +2,7 @@
 //! waiting. An estimate; nothing that is decided depends on it.
 
 use crate::command::{
-    Action, AdjustQuota, ApplyTemplate, AutomationChange, CancelSchedule, DeleteScope, Document,
-    EnableInvoices, MoveScope, Operation, OverrideQuota, PlannedScope, SetQuota, TransferQuota, UpdateScope,
+    Action, AdjustQuota, ApplyTemplate, AutomationChange, CancelSchedule, DeleteScope, MoveScope, Plan, PlannedScope, TransferQuota, UpdateScope,
 };
 use crate::decide::conditional::MAX_NEWER_KEYS;
 use crate::{Command, Name, Path, Revision, Scope, State};
@@ -31,7 +30,7 @@ pub(crate) enum Cost<'a> {
     Limits(&'a Path, &'a Name),
     Transfer(&'a TransferQuota),
     Template(&'a ApplyTemplate),
-    Plan(Document<'a>),
+    Plan(&'a Plan),
     Each(&'a [Command]),
     /// The keys of the holds that are newer than a revision.
     KeysSince(Revision),
@@ -39,37 +38,37 @@ pub(crate) enum Cost<'a> {
     Ledger,
 }
 
-impl<'a> Operation<'a> {
-    pub(crate) fn cost(self) -> Cost<'a> {
-        if let Some(condition) = self.condition.filter(|condition| condition.key.is_some()) {
+impl Command {
+    pub(crate) fn cost(&self) -> Cost<'_> {
+        if let Some(condition) = self.if_unchanged.as_ref().filter(|condition| condition.key.is_some()) {
             return Cost::KeysSince(condition.revision);
         }
-        match self.action {
-            Action::UpdateScope(UpdateScope { schema: None, child_policy: None, .. }, _) => Cost::Small,
-            Action::UpdateScope(UpdateScope { path, .. }, _)
+        match &self.action {
+            Action::UpdateScope(UpdateScope { schema: None, child_policy: None, .. }) => Cost::Small,
+            Action::UpdateScope(UpdateScope { path, .. })
             | Action::MoveScope(MoveScope { from: path, .. })
             | Action::DeleteScope(DeleteScope { path, .. })
-            | Action::EnableInvoices(EnableInvoices { scope: path, .. })
             | Action::DeleteIdleScope(path) => Cost::Subtree(path),
+            Action::EnableInvoices(enable) => Cost::Subtree(&enable.scope),
             // A new label cap counts the holds below.
             Action::SetQuota(set) if !set.policy.pacing.label_caps.is_empty() => Cost::Ledger,
             // A higher limit fits what lies below already.
             Action::AdjustQuota(adjust) if adjust.delta.is_sign_positive() => Cost::Small,
-            Action::SetQuota(SetQuota { scope, resource, .. })
-            | Action::AdjustQuota(AdjustQuota { scope, resource, .. })
-            | Action::OverrideQuota(OverrideQuota { scope, resource, .. })
+            Action::SetQuota(set) => Cost::Limits(&set.scope, &set.resource),
+            Action::OverrideQuota(replace) => Cost::Limits(&replace.scope, &replace.resource),
+            Action::AdjustQuota(AdjustQuota { scope, resource, .. })
             | Action::CancelSchedule(CancelSchedule { scope, resource, .. }) => Cost::Limits(scope, resource),
             Action::Refund(refund) => {
                 refund.lines.first().map_or(Cost::Small, |line| Cost::Limits(&line.scope, &line.resource))
             }
             Action::TransferQuota(transfer) => Cost::Transfer(transfer),
             Action::ApplyTemplate(apply) => Cost::Template(apply),
-            Action::ApplyPlan(document) => Cost::Plan(document),
-            Action::Batch(commands) => Cost::Each(commands),
-            Action::Automation(AutomationChange::TestAlert(_) | AutomationChange::ReportFinding { .. }) => {
-                Cost::Small
-            }
-            Action::Automation(change) => change.scope().map_or(Cost::Small, Cost::Subtree),
+            Action::ApplyPlan(plan) => Cost::Plan(plan),
+            Action::Batch(batch) => Cost::Each(batch.commands()),
+            Action::Automation(change) => match **change {
+                AutomationChange::TestAlert(_) | AutomationChange::ReportFinding { .. } => Cost::Small,
+                _ => change.scope().map_or(Cost::Small, Cost::Subtree),
+            },
             Action::SetPrice(price) if price.entry.is_some() => Cost::Small,
             Action::SetPrice(_)
             | Action::UpdateResource(_)
@@ -79,7 +78,7 @@ impl<'a> Operation<'a> {
             | Action::Reclaim(_)
             | Action::ExtendBooking(_) => Cost::Ledger,
             Action::Settle(..)
-            | Action::ClaimKey
+            | Action::ClaimKey(_)
             | Action::Reserve(_)
             | Action::Consume(_)
             | Action::CreateScope(_)
@@ -107,18 +106,15 @@ impl<'a> Operation<'a> {
             | Action::Access(_) => Cost::Small,
         }
     }
-}
 
-impl Command {
     /// Whether no more is looked at for it than what it names, and the scopes above that.
     pub fn is_small(&self) -> bool {
-        matches!(self.operation().cost(), Cost::Small)
+        matches!(self.cost(), Cost::Small)
     }
 
     /// Whether deciding it may take so long that it should be offloaded.
-    #[doc(hidden)]
     pub fn may_take_long(&self) -> bool {
-        match self.operation().cost() {
+        match self.cost() {
             Cost::Small | Cost::Limits(..) | Cost::Transfer(_) | Cost::KeysSince(_) => false,
             Cost::Subtree(_) | Cost::Template(_) | Cost::Plan(_) | Cost::Each(_) | Cost::Ledger => true,
         }
@@ -130,7 +126,7 @@ impl State {
     /// there are `looks` left; when there are none, it may be about any number.
     pub fn effort(&self, command: &Command, most: usize, looks: &mut usize) -> usize {
         let scan = 1 + (self.scope_count() + self.holds.len()) / LOOKED_AT;
-        let effort = match command.operation().cost() {
+        let effort = match command.cost() {
             Cost::Small => 1,
             Cost::Subtree(path) => self.size(path, most, looks),
             Cost::Limits(scope, resource) => self.limits(scope, resource, most, looks),
@@ -139,13 +135,13 @@ impl State {
                 sides.map(|scope| self.limits(scope, &transfer.resource, most, looks)).iter().sum()
             }
             Cost::Template(apply) => self.applied(&apply.scope, &apply.template, most, looks),
-            Cost::Plan(Document { plan, prune, supplement, .. }) => {
+            Cost::Plan(plan) => {
                 let each = |scope: &PlannedScope| {
                     self.plan_effort(scope, most, looks)
-                        + prune.map_or(0, |_| self.size(&scope.path, most, looks))
+                        + if plan.prune { self.size(&scope.path, most, looks) } else { 0 }
                 };
                 let prices =
-                    supplement.prices.iter().map(|price| if price.entry.is_some() { 1 } else { scan });
+                    plan.prices.iter().map(|price| if price.entry.is_some() { 1 } else { scan });
                 plan.size() + sum(plan.scopes.iter(), most, each) + prices.sum::<usize>()
             }
             Cost::Each(commands) => sum(commands.iter(), most, |command| self.effort(command, most, looks)),
@@ -157,7 +153,7 @@ impl State {
         };
 
         let may_assign = !self.automation.rules.is_empty()
-            && matches!(command.verb(), "CreateScope" | "UpdateScope" | "ApplyPlan" | "ApplyAndPrune");
+            && matches!(command.action, Action::CreateScope(_) | Action::UpdateScope(_) | Action::ApplyPlan(_));
         if may_assign { effort.saturating_mul(WITH_RULES) } else { effort }.clamp(1, most)
     }
 

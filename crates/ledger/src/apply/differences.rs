@@ -145,7 +145,7 @@ pub(super) fn by_rules(state: &State, events: &[Event], room: usize) -> Vec<Note
     let (mut created, mut applied) = (BTreeSet::new(), BTreeMap::new());
     let mut changes = BTreeMap::<Place, [Option<&Policy>; 2]>::new();
     for event in events {
-        let (place, before, after) = match event.flat().body {
+        let (place, before, after) = match &event.body {
             Body::ScopeCreated { path, .. } => {
                 created.insert(path);
                 continue;

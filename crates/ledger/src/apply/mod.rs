@@ -140,7 +140,7 @@ impl<'a> Applying<'a> {
                 Ok(grant) if !grant.is_plain() => Ok(grant.without_notes()),
                 verdict => verdict.clone(),
             };
-            if let Some(keyed) = asked.operation.key {
+            if let Some(keyed) = &request.command.key {
                 state.remember_key(&keyed.key, keyed.fingerprint, kept.clone());
             }
             state.remember(remembered, kept);
@@ -181,7 +181,7 @@ pub fn preview_with<T>(
 
     let asker = state.asker(&request.actor, now).map(|asker| asker.for_dry_run());
     let asked = &Asked::new(request, asker.as_ref());
-    let outcome = asked.operation.key.and_then(|keyed| state.repeat_of(keyed, now)).unwrap_or_else(|| {
+    let outcome = request.command.key.as_ref().and_then(|keyed| state.repeat_of(keyed, now)).unwrap_or_else(|| {
         let admitted = admit(state, now, asked).map_err(Box::new);
         let verdict = admitted.and_then(|()| Recorder::new(state, now, &mut applied.events).carry_out(asked));
         Outcome { revision: state.revision(), replayed: false, verdict }

@@ -13,10 +13,10 @@ impl State {
     /// Whether a command gives back, ends or removes something, or leaves as much taken as there is. The
     /// others take or add. Of several commands under one request id each must.
     pub fn gives_back(&self, command: &Command) -> bool {
-        match command.operation().action {
+        match &command.action {
             Action::Settle(hold, settlement) => {
                 hold_named(self, hold, self.time()).ok().is_none_or(|id| match settlement {
-                    Settlement::Commit { commit, .. } => self.has_enough(id, &commit.lines, |line| line.held),
+                    Settlement::Commit(commit) => self.has_enough(id, &commit.lines, |line| line.held),
                     Settlement::Resize(lines) => self.has_enough(id, lines, HoldLine::live),
                     Settlement::Report(report) => report.top_up.is_zero(),
                     // A full disk or key table must not lose a charge, and each hold has only one of these.
@@ -24,10 +24,10 @@ impl State {
                     Settlement::Release(_) | Settlement::Update(_) | Settlement::Renew { .. } => true,
                 })
             }
-            Action::Batch(commands) => commands.iter().all(|command| self.gives_back(command)),
+            Action::Batch(batch) => batch.commands().iter().all(|command| self.gives_back(command)),
             // A key can be revoked on a full disk.
             Action::Access(change) => matches!(
-                change,
+                **change,
                 AccessChange::RevokeKey(_)
                     | AccessChange::RevokeKeyCascading(_)
                     | AccessChange::RotateKey(_)
@@ -36,7 +36,7 @@ impl State {
             ),
             // Alerts can be delivered and stopped on a nearly full disk.
             Action::Automation(change) => matches!(
-                change,
+                **change,
                 AutomationChange::DeleteAlert(_)
                     | AutomationChange::SilenceAlert { .. }
                     | AutomationChange::AdvanceChannel { .. }
@@ -58,11 +58,11 @@ impl State {
             | Action::DisableInvoices(_)
             | Action::CancelBooking(_)
             | Action::CompactEvents(_) => true,
-            Action::ClaimKey
+            Action::ClaimKey(_)
             | Action::Reserve(_)
             | Action::Consume(_)
             | Action::CreateScope(_)
-            | Action::UpdateScope(..)
+            | Action::UpdateScope(_)
             | Action::MoveScope(_)
             | Action::RegisterResource(_)
             | Action::UpdateResource(_)

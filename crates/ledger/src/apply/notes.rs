@@ -4,7 +4,7 @@
 
 use super::differences;
 use crate::automation::Source;
-use crate::command::{Action, AddCredit, CommitActual, Consume, Reclaim, Settlement};
+use crate::command::{Action, AddCredit, Reclaim, Settlement};
 use crate::decide::pool::{reclaim, renewals};
 use crate::decide::quota::{exceptions, pending};
 use crate::decide::{Context, credit};
@@ -15,7 +15,7 @@ use crate::outcome::{MAX_NOTES, Note, Verdict};
 use crate::pool::View;
 use crate::tree::{Planned, PolicyField};
 use crate::value::{Window, rules, time_text};
-use crate::{Body, Cause, Event, FlatEvent, Name, Path, Place, Policy, ResourceId, ScopeId, State};
+use crate::{Body, Cause, Event, Name, Path, Place, Policy, ResourceId, ScopeId, State};
 
 /// Most parts of one request that are checked against scheduled changes and live holds.
 const MAX_CHECKED: u32 = 32;
@@ -23,26 +23,25 @@ const MAX_CHECKED: u32 = 32;
 impl State {
     /// The verdict of an event with its notes, once the whole request is folded.
     #[inline]
-    pub(crate) fn answer(&mut self, action: &Action<'_>, event: &Event) -> Verdict {
-        let (whole, event) = (event, &event.flat());
+    pub(crate) fn answer(&mut self, action: &Action, event: &Event) -> Verdict {
         let mut grant = event.verdict()?;
-        if event.has_extras
-            || matches!(event.body, Body::Consumed(_) | Body::Committed { .. } | Body::Refunded { .. })
+        if !event.details.is_empty()
+            || matches!(&event.body, Body::Consumed(_) | Body::Committed { .. } | Body::Refunded { .. })
         {
-            grant = grant.with_charging(whole.charging(|| self.plain_charge_id(event.revision)));
+            grant = grant.with_charging(event.charging(|| self.plain_charge_id(event.revision)));
         }
-        if let Body::Consumed(spend) = event.body {
+        if let Body::Consumed(spend) = &event.body {
             self.note_actual(action, event, spend);
         }
-        if let Body::Consumed(spend) | Body::Refunded { spend, .. } = event.body {
+        if let Body::Consumed(spend) | Body::Refunded { spend, .. } = &event.body {
             self.note_cost(part_of(action, event), event, spend);
         }
         // The answer of a single command has a field for them.
-        if let Body::QuotaSet { scope, .. } = *event.body
+        if let Body::QuotaSet { scope, .. } = event.body
             && event.part.is_some()
-            && !event.broken.is_empty()
+            && !event.details.broken.is_empty()
         {
-            let ids: Vec<_> = event.broken.iter().map(ToString::to_string).collect();
+            let ids: Vec<_> = event.details.broken.iter().map(ToString::to_string).collect();
             self.note_at(event, scope, &format!("no longer has room for these bookings: {}", ids.join(", ")));
         }
         if let Action::Reclaim(command) = action
@@ -50,7 +49,7 @@ impl State {
         {
             self.note_reclaim(event, command);
         }
-        match event.body {
+        match &event.body {
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
                 if let Some(previous) = previous {
                     self.note_lost(part_of(action, event), event, (*scope, *resource), previous, policy);
@@ -79,7 +78,7 @@ impl State {
             }
             // A patch names each label that it takes away.
             Body::ScopeUpdated { .. }
-                if matches!(part_of(action, event), Action::UpdateScope(_, Some(_))) =>
+                if matches!(part_of(action, event), Action::UpdateScope(update) if update.patch.is_some()) =>
             {
                 return Ok(grant);
             }
@@ -104,7 +103,7 @@ impl State {
                 self.note_kept_terms(event, add);
             }
             Body::Reserved(it)
-                if let Some(run) = event.job.and_then(|job| job.run).filter(|run| !run.is_declared) =>
+                if let Some(run) = event.details.job.as_ref().and_then(|job| job.run).filter(|run| !run.is_declared) =>
             {
                 self.note_at(
                     event,
@@ -123,7 +122,7 @@ impl State {
         Ok(grant.with_notes(own.map(|(_, note)| note.clone()).collect()))
     }
 
-    fn note_reclaim(&mut self, event: &FlatEvent<'_>, Reclaim { scope, resource: name }: &Reclaim) {
+    fn note_reclaim(&mut self, event: &Event, Reclaim { scope, resource: name }: &Reclaim) {
         let Some(place) = self.scope_at(scope).map(|scope| scope.id).zip(self.resource_id(name)) else {
             return;
         };
@@ -148,7 +147,7 @@ impl State {
     }
 
     /// The ledger keeps no dates of past use, so a first period or cap cannot count it.
-    fn note_new_windows(&mut self, event: &FlatEvent<'_>, place: Place, old: &Policy) {
+    fn note_new_windows(&mut self, event: &Event, place: Place, old: &Policy) {
         let account = self.account(place.0, place.1).filter(|it| !it.used.is_zero());
         let Some(quota) = account.and_then(|it| it.quota.as_ref()) else { return };
         let has_new_period = old.timing().period.is_none()
@@ -174,7 +173,7 @@ impl State {
     /// A new credit that does less to a statement than its issuer may expect.
     fn note_credit(
         &mut self,
-        event: &FlatEvent<'_>,
+        event: &Event,
         &CreditEvent { scope, resource, ref terms, .. }: &CreditEvent,
     ) {
         let is_postpaid =
@@ -203,7 +202,7 @@ impl State {
         self.note_at(event, scope, text);
     }
 
-    fn note_kept_terms(&mut self, event: &FlatEvent<'_>, add: &AddCredit) {
+    fn note_kept_terms(&mut self, event: &Event, add: &AddCredit) {
         let Ok((scope, _, Credit { terms, .. })) = credit::named(Context::new(self, event.time), &add.credit)
         else {
             return;
@@ -222,30 +221,32 @@ impl State {
     }
 
     /// A reported cost that was not charged, or a refund that did less than its caller may expect.
-    fn note_cost(&mut self, action: Action<'_>, event: &FlatEvent<'_>, spend: &Spend) {
+    fn note_cost(&mut self, action: &Action, event: &Event, spend: &Spend) {
         let Some(scope) =
             spend.lines.first().map(|line| line.scope).filter(|id| self.find_scope(*id).is_some())
         else {
             return;
         };
         let is_free =
-            || event.reported.is_none() && event.touched.iter().all(|it| !self.is_cost(it.resource));
+            || event.details.reported.is_none() && event.touched.iter().all(|it| !self.is_cost(it.resource));
         let stays_counted = |part: &ChargeLine| {
             let mut caps = part.postings.iter().flat_map(|posting| self.label_caps_at(posting.place));
             caps.any(|cap| cap.selector.is_per_value() && part.labels.get(&cap.selector.key).is_none())
         };
+        let has_cost = match action {
+            Action::Consume(consume) => consume.cost.is_some(),
+            Action::Settle(_, Settlement::Actual(actual)) => actual.cost.is_some(),
+            _ => false,
+        };
         let text = match action {
-            Action::Consume(Consume { cost: Some(_), .. })
-            | Action::Settle(_, Settlement::Actual(CommitActual { cost: Some(_), .. }))
-                if is_free() =>
-            {
+            _ if has_cost && is_free() => {
                 "was charged nothing: --cost counts only under a markup; see: quorate price markup --help"
             }
             Action::Refund(_) if is_free() && self.has_markup(scope, event.time) => {
                 "got no money back: a reported cost is refunded with its whole charge, or as cost_usd"
             }
             Action::Refund(refund)
-                if refund.charge.is_none() && event.returned().iter().any(stays_counted) =>
+                if refund.charge.is_none() && event.details.returned().iter().any(stays_counted) =>
             {
                 "still counts this under a cap on each value, which only a refund with --charge frees"
             }
@@ -260,7 +261,7 @@ impl State {
     }
 
     /// Actual use is recorded even at another path, or without a required price.
-    fn note_actual(&mut self, action: &Action<'_>, event: &FlatEvent<'_>, spend: &Spend) {
+    fn note_actual(&mut self, action: &Action, event: &Event, spend: &Spend) {
         let Action::Settle(_, Settlement::Actual(actual)) = part_of(action, event) else { return };
         let elsewhere = actual
             .lines
@@ -274,12 +275,12 @@ impl State {
                     &format!("has the hold, and was charged instead of {}", named.scope),
                 );
             }
-            if event.reported.is_some()
+            if event.details.reported.is_some()
                 || !self.lacks_price(line.scope, line.resource, &spend.labels, event.time)
             {
                 continue;
             }
-            let mut items = event.items.iter();
+            let mut items = event.details.items.iter();
             let labels = if actual.labels.is_empty() { &spend.labels } else { &actual.labels };
             let text = if items.any(|item| (item.key.scope, item.key.priced) == (line.scope, line.resource)) {
                 format!(
@@ -302,7 +303,7 @@ impl State {
         for event in events {
             if event.cause == Cause::Time
                 && matches!(
-                    event.flat().body,
+                    &event.body,
                     Body::Increase(_) | Body::QuotaSet { .. } | Body::QuotaDeleted { .. }
                 )
             {
@@ -346,20 +347,20 @@ impl State {
         ])
     }
 
-    fn add_note(&mut self, event: &FlatEvent<'_>, note: Note) {
+    fn add_note(&mut self, event: &Event, note: Note) {
         if self.notes.len() < MAX_NOTES && self.notes.iter().all(|(_, other)| *other != note) {
             self.notes.push((event.revision, note));
         }
     }
 
     /// A later part may have deleted the scope.
-    fn note_at(&mut self, event: &FlatEvent<'_>, scope: ScopeId, text: &str) {
+    fn note_at(&mut self, event: &Event, scope: ScopeId, text: &str) {
         if let Some(path) = self.find_scope(scope).map(|scope| scope.path.clone()) {
             self.add_note(event, Note { text: format!("{path} {text}"), scope: Some(path) });
         }
     }
 
-    fn note_conflicts(&mut self, event: &FlatEvent<'_>, scope: ScopeId, resource: ResourceId) {
+    fn note_conflicts(&mut self, event: &Event, scope: ScopeId, resource: ResourceId) {
         if self.notes.len() >= MAX_NOTES {
             return;
         }
@@ -369,7 +370,7 @@ impl State {
         }
     }
 
-    fn note_renewals(&mut self, event: &FlatEvent<'_>, booking: BookingId, windows: &[Window]) {
+    fn note_renewals(&mut self, event: &Event, booking: BookingId, windows: &[Window]) {
         if event.part.is_none_or(|part| part.index < MAX_CHECKED) {
             renewals::notes(self, booking, windows).into_iter().for_each(|note| self.add_note(event, note));
         }
@@ -377,8 +378,8 @@ impl State {
 
     fn note_lost(
         &mut self,
-        action: Action<'_>,
-        event: &FlatEvent<'_>,
+        action: &Action,
+        event: &Event,
         place: Place,
         old: &Policy,
         new: &Policy,
@@ -386,7 +387,7 @@ impl State {
         if self.notes.len() >= MAX_NOTES || !old.has_terms() || old.with_limit(new.limit) == *new {
             return;
         }
-        let verb = if matches!(event.body, Body::QuotaScheduled { .. }) { "will lose" } else { "lost" };
+        let verb = if matches!(&event.body, Body::QuotaScheduled { .. }) { "will lose" } else { "lost" };
         let text = match action {
             Action::ApplyTemplate(_) => differences::summary(Some(old), Some(new)),
             Action::SetQuota(it) => {
@@ -402,9 +403,9 @@ impl State {
 }
 
 /// A batch has one event for each of its commands.
-fn part_of<'a>(action: &Action<'a>, event: &FlatEvent<'_>) -> Action<'a> {
+fn part_of<'a>(action: &'a Action, event: &Event) -> &'a Action {
     match (action, event.part) {
-        (Action::Batch(commands), Some(part)) => commands[part.index as usize].operation().action,
-        _ => *action,
+        (Action::Batch(batch), Some(part)) => &batch.commands()[part.index as usize].action,
+        _ => action,
     }
 }

@@ -22,7 +22,7 @@ const DUE_BUDGET: usize = 8192;
 impl Recorder<'_> {
     /// Assigns the scopes that the events from `first` on made, moved or relabelled, parents first.
     fn assign_reshaped(&mut self, first: usize) {
-        let reshaped = self.events[first..].iter().filter_map(|event| match event.flat().body {
+        let reshaped = self.events[first..].iter().filter_map(|event| match &event.body {
             Body::ScopeUpdated { .. } if planted(Bug::RelabelSkipsRules) => None,
             body => self.state.find_scope(body.reshaped()?).map(|scope| (scope.path.clone(), scope.id)),
         });
@@ -41,7 +41,7 @@ impl Recorder<'_> {
     /// Ends the raises and requests of the scopes that the events from `first` on gave another parent, and so other
     /// approvers.
     fn end_moved_increases(&mut self, first: usize) {
-        let moved = self.events[first..].iter().filter_map(|event| match event.flat().body {
+        let moved = self.events[first..].iter().filter_map(|event| match &event.body {
             Body::ScopeMoved { scope, from, to, .. } if from.parent() != to.parent() => {
                 Some((self.state.find_scope(*scope)?, self.state.first_hold_after(event.revision)))
             }
@@ -59,7 +59,7 @@ impl Recorder<'_> {
 
     /// Patches the guarantee if the event at `first` approved one.
     fn raise_guarantee(&mut self, first: usize) {
-        if let Some(Body::Increase(it)) = self.events.get(first).map(|event| event.flat().body)
+        if let Some(Body::Increase(it)) = self.events.get(first).map(|event| &event.body)
             && let Some(amount) = it.increase.approved_guarantee()
             && let Ok(patch) = increase::guarantee_patch(self.context(), (it.scope, it.resource), amount)
         {
@@ -71,7 +71,7 @@ impl Recorder<'_> {
     fn credit_balances(&mut self, first: usize) {
         let mut last = BTreeMap::new();
         for event in &self.events[first..] {
-            if let Body::Invoice(it) = event.flat().body
+            if let Body::Invoice(it) = &event.body
                 && let InvoiceEvent::Closed { statements, .. } = &**it
             {
                 last.extend(statements.iter().map(|it| (it.customer, it)));
@@ -191,7 +191,7 @@ impl Reactor {
             Recorder::new(state, now, events).credit_balances(first);
         }
         let has_none = || match &events[first..] {
-            [only] => only.flat().body.is_routine() && state.automation.due_by(now).is_none(),
+            [only] => only.body.is_routine() && state.automation.due_by(now).is_none(),
             events => events.is_empty(),
         };
         if state.automation.is_active() && !has_none() {

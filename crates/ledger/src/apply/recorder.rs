@@ -1,8 +1,8 @@
-//! From an operation to its events: the one place that turns decisions into events and folds them.
+//! From a request to its events: the one place that turns decisions into events and folds them.
 
 use super::bulk::Carried;
 use crate::access::Asker;
-use crate::command::{Action, MAX_BATCH, Operation};
+use crate::command::{Action, MAX_BATCH, };
 use crate::decide::{self, Context, Decided};
 use crate::event::{KeyedCause, Part};
 use crate::evolve::combined;
@@ -16,21 +16,20 @@ pub(crate) struct Recorder<'a> {
     pub(crate) events: &'a mut Vec<Event>,
 }
 
-/// A request with its operation, and with its principal's rights unless authentication is off.
+/// A request with its principal's rights unless authentication is off.
 pub(crate) struct Asked<'a> {
     pub(super) request: &'a Request,
-    pub(super) operation: Operation<'a>,
     pub(super) asker: Option<&'a Asker>,
 }
 
 impl<'a> Asked<'a> {
     pub(crate) fn new(request: &'a Request, asker: Option<&'a Asker>) -> Self {
-        Self { request, operation: request.command.operation(), asker }
+        Self { request, asker }
     }
 
     pub(super) fn cause(&self) -> Cause {
         let (&Request { id, fingerprint, .. }, actor) = (self.request, self.request.actor.clone());
-        let Some(keyed) = self.operation.key else { return Cause::Request { id, fingerprint, actor } };
+        let Some(keyed) = &self.request.command.key else { return Cause::Request { id, fingerprint, actor } };
         let (key, key_fingerprint) = (keyed.key.clone(), keyed.fingerprint);
         Cause::Keyed(KeyedCause { id, fingerprint, actor, key, key_fingerprint }.into())
     }
@@ -46,28 +45,27 @@ impl<'a> Recorder<'a> {
     }
 
     /// Records an event that has no request.
-    pub(crate) fn record(&mut self, mut decision: Decision) {
-        self.record_as(Cause::Time, None, &mut decision);
+    pub(crate) fn record(&mut self, decision: Decision) {
+        self.record_as(Cause::Time, None, decision);
     }
 
     /// Makes a decision the next event, and folds it into the state.
-    pub(crate) fn record_as(&mut self, cause: Cause, part: Option<Part>, decision: &mut Decision) {
+    pub(crate) fn record_as(&mut self, cause: Cause, part: Option<Part>, decision: Decision) {
         // Events are large: each is made where it stays.
-        self.events.push(decision.take_event(self.state.revision() + 1, self.now, cause));
+        self.events.push(decision.into_event(self.state.revision() + 1, self.now, cause, part));
         let event = self.events.last_mut().expect("an event was pushed");
-        event.part = part;
-        if let Some(accounting) = self.state.fold(&event.flat()) {
+        if let Some(accounting) = self.state.fold(event) {
             event.add_accounting(accounting);
         }
     }
 
     /// Decides a request and records its events. One with several parts is done in all of them or not at all.
     pub(crate) fn carry_out(&mut self, asked: &Asked<'_>) -> Verdict {
-        let (before, Asked { request, operation, asker }) = (self.state.revision(), asked);
-        let (action, verb) = (&operation.action, || request.command.verb());
+        let (before, Asked { request, asker }) = (self.state.revision(), asked);
+        let (command, action) = (&request.command, &request.command.action);
         let actor = asker.map_or(&request.actor, |asker| &asker.actor);
         let rule =
-            |cx: Context<'_>| decide::operation(Context { actor, signed: &request.actor, ..cx }, operation);
+            |cx: Context<'_>| decide::command(Context { actor, signed: &request.actor, ..cx }, command);
         self.state.notes.clear();
         self.settle_first(action);
         let mut decided;
@@ -78,8 +76,8 @@ impl<'a> Recorder<'a> {
                     self.events.extend(parts);
                     return Ok(combined(grants.expect("each part was carried out")));
                 }
-                Ok(Carried::Unchanged { version }) => Ok(decide::unchanged(verb(), version)),
-                Err(rejection) => Ok(decide::rejected(verb(), rejection)),
+                Ok(Carried::Unchanged { version }) => Ok(decide::unchanged(action.verb(), version)),
+                Err(rejection) => Ok(decide::rejected(action.verb(), rejection)),
             };
         } else {
             decided = rule(self.context());
@@ -87,12 +85,12 @@ impl<'a> Recorder<'a> {
         }
         // From here on nothing can fail.
         match decided {
-            Ok(ref mut decision) => self.record_as(asked.cause(), None, decision),
+            Ok(decision) => self.record_as(asked.cause(), None, decision),
             // A request that has made a scope is recorded, or nothing would explain that scope.
             Err(it) if self.state.revision() == before && self.state.counting_quotas(&it).is_some() => {
                 return Err(it.into());
             }
-            Err(rejection) => self.record_as(asked.cause(), None, &mut decide::rejected(verb(), rejection)),
+            Err(rejection) => self.record_as(asked.cause(), None, decide::rejected(action.verb(), rejection)),
         }
         self.state.answer(action, self.events.last().expect("it was just recorded"))
     }
@@ -101,7 +99,7 @@ impl<'a> Recorder<'a> {
     pub(crate) fn review(
         &mut self,
         decided: &mut Decided,
-        action: &Action<'_>,
+        action: &Action,
         asker: Option<&Asker>,
         rule: impl Fn(Context<'_>) -> Decided,
     ) -> Result<(), Rejection> {

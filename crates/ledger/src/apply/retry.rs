@@ -4,7 +4,7 @@ use quorate_base::reason;
 
 use super::Asked;
 use crate::access::Asker;
-use crate::command::{Action, Keyed, Operation};
+use crate::command::{Action, IdempotencyKey};
 use crate::decide::lines::hold_named;
 use crate::money::unknown_charge;
 use crate::retry::{AHEAD_MS, KeyOutcome, Remembered, TenantTag};
@@ -15,13 +15,11 @@ impl State {
     /// Whether a command has a key that is remembered, so that it changes nothing.
     pub fn knows_key_of(&self, command: &Command) -> bool {
         command
-            .operation()
-            .key
-            .is_some_and(|keyed| self.retries.first_outcome(&keyed.key, self.time).is_some())
+.key.as_ref()            .is_some_and(|keyed| self.retries.first_outcome(&keyed.key, self.time).is_some())
     }
 
     /// The answer to a command whose key is remembered.
-    pub(crate) fn repeat_of(&self, keyed: &Keyed, now: LogTime) -> Option<Outcome> {
+    pub(crate) fn repeat_of(&self, keyed: &IdempotencyKey, now: LogTime) -> Option<Outcome> {
         let KeyOutcome { fingerprint, revision, verdict, .. } =
             self.retries.first_outcome(&keyed.key, now)?;
         if fingerprint == keyed.fingerprint {
@@ -42,15 +40,15 @@ impl State {
     /// Refuses a new key while the table is full, or the share of a tenant, unless its command gives back.
     fn check_room_for_key(
         &self,
-        operation: &Operation<'_>,
+        command: &Command,
         is_tenant: bool,
         now: LogTime,
     ) -> Result<(), Rejection> {
-        let Operation { key: Some(keyed), action, .. } = *operation else { return Ok(()) };
+        let Command { key: Some(keyed), action, .. } = command else { return Ok(()) };
         let capacity = self.settings().get(Setting::KeyCapacity);
         // Its reservation may just have been refused here; remembering that it has no hold would outlast the retry.
         let lacks_hold = || matches!(action, Action::Settle(hold, _) if hold_named(self, hold, now).is_err());
-        let takes = || !self.gives_back(keyed.command()) || lacks_hold();
+        let takes = || !self.gives_back(command) || lacks_hold();
         let has_share = || {
             self.retries
                 .keys
@@ -86,14 +84,14 @@ fn wait_text(ms: u64) -> String {
 }
 
 /// First in the order of precedence: a repeat gets the first outcome, and an id that cannot be
-/// judged or a command of a later cluster version is refused. None is a decision, so none is an event.
+/// judged is refused. Neither is a decision, so neither is an event.
 pub(super) fn answer_without_event(
     state: &State,
     now: LogTime,
     remembered: Remembered,
     asked: &Asked<'_>,
 ) -> Option<Outcome> {
-    let Asked { request, operation, .. } = asked;
+    let request = asked.request;
     if let Some(decided) = state.decided(remembered.id) {
         let replayed = decided.fingerprint == remembered.fingerprint;
         let verdict = if replayed {
@@ -104,7 +102,7 @@ pub(super) fn answer_without_event(
         return Some(Outcome { revision: decided.revision, replayed, verdict });
     }
     // Before the id is judged: a key outlives the id of its first attempt.
-    if let Some(outcome) = operation.key.and_then(|keyed| state.repeat_of(keyed, now)) {
+    if let Some(outcome) = request.command.key.as_ref().and_then(|keyed| state.repeat_of(keyed, now)) {
         return Some(outcome);
     }
     let floor = state.request_floor_of(remembered.owner(), now);
@@ -127,14 +125,13 @@ pub(super) fn answer_without_event(
 /// Refuses, unrecorded, what this ledger cannot take for now, or not from this principal.
 #[inline]
 pub(super) fn admit(state: &State, now: LogTime, asked: &Asked<'_>) -> Result<(), Rejection> {
-    let Asked { request, operation, asker } = asked;
-    request.check_version(state.version())?;
+    let Asked { request, asker } = asked;
     if let Some(asker) = asker {
-        asker.permit(state, now)?.request(operation)?;
+        asker.permit(state, now)?.request(&request.command)?;
     }
     // Unrecorded, since the node may find the receipt at a retry.
     if let Some(named) = request.command.named_charges().find(|named| named.recorded.is_none()) {
         return Err(unknown_charge(named.id));
     }
-    state.check_room_for_key(operation, asker.is_some_and(Asker::is_confined), now)
+    state.check_room_for_key(&request.command, asker.is_some_and(Asker::is_confined), now)
 }

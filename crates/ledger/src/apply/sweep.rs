@@ -87,15 +87,15 @@ impl Recorder<'_> {
 
     /// Charges the accruals that a command must not overtake.
     #[inline]
-    pub(crate) fn settle_first(&mut self, action: &Action<'_>) {
+    pub(crate) fn settle_first(&mut self, action: &Action) {
         if self.state.has_backlog(self.now) {
             self.catch_up_on(action);
         }
         self.settle_moving(action);
     }
 
-    fn catch_up_on(&mut self, action: &Action<'_>) {
-        match *action {
+    fn catch_up_on(&mut self, action: &Action) {
+        match action {
             Action::Settle(hold, _) => {
                 if let Ok(hold) = hold_named(self.state, hold, self.now) {
                     self.catch_up(hold);
@@ -105,8 +105,8 @@ impl Recorder<'_> {
                 let holds = self.state.bookings.get(extend.booking).map(|booking| booking.holds.clone());
                 holds.into_iter().flatten().for_each(|hold| self.catch_up(hold));
             }
-            Action::Batch(commands) => {
-                commands.iter().for_each(|part| self.catch_up_on(&part.operation().action));
+            Action::Batch(batch) => {
+                batch.commands().iter().for_each(|part| self.catch_up_on(&part.action));
             }
             _ => {}
         }
@@ -136,8 +136,8 @@ impl Recorder<'_> {
 
     /// Charges the accruals below the scopes that a command gives other periods or another customer.
     #[inline]
-    fn settle_moving(&mut self, action: &Action<'_>) {
-        let moved = |action| {
+    fn settle_moving(&mut self, action: &Action) {
+        let moved = |action: &Action| {
             let path = match action {
                 Action::MoveScope(it) => &it.from,
                 Action::EnableInvoices(it) => &it.scope,
@@ -146,12 +146,12 @@ impl Recorder<'_> {
             };
             Some(self.state.scope_at(path)?.id)
         };
-        let scopes: BTreeSet<_> = match *action {
+        let scopes: BTreeSet<_> = match action {
             _ if self.state.money.billings().is_empty() || !self.state.has(rules::CHARGED_MOVES) => return,
             // With its renames, since a later part can move a scope by its new name.
-            Action::Batch(parts) => parts.iter().filter_map(|part| moved(part.operation().action)).collect(),
+            Action::Batch(batch) => batch.commands().iter().filter_map(|part| moved(&part.action)).collect(),
             Action::MoveScope(it) if it.from.parent() == it.to.parent() => return,
-            _ => moved(*action).into_iter().collect(),
+            _ => moved(action).into_iter().collect(),
         };
         for scope in scopes {
             for hold in self.state.holds_within(scope).map(|hold| hold.id).collect::<Vec<_>>() {

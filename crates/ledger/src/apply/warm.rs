@@ -23,10 +23,10 @@ pub(crate) fn warm(state: &State, requests: &[Request]) {
     let mut holds: Vec<&PackedHold> = Vec::with_capacity(TOGETHER);
     let mut spent: Vec<&HoldAmount> = Vec::new();
     for request in requests {
-        match request.command.operation().action {
-            Action::Reserve(reservation) => lines.extend(reservation.terms.lines()),
+        match &request.command.action {
+            Action::Reserve(reserve) => lines.extend(reserve.lines()),
             Action::Consume(consume) => spent.extend(&consume.lines),
-            Action::Settle(HoldRef::Id(id), _) => holds.extend(state.live_hold(id)),
+            Action::Settle(HoldRef::Id(id), _) => holds.extend(state.live_hold(*id)),
             _ => {}
         }
     }

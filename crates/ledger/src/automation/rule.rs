@@ -22,7 +22,6 @@ pub struct AssignmentRule {
 
 impl AssignmentRule {
     /// Whether it auto-creates `team/user`, and the team with it.
-    #[doc(hidden)]
     pub fn creates_grandchildren(&self) -> bool {
         let pattern = self.pattern.as_str();
         self.auto_create > 0 && pattern.split('/').count() == 2 && !pattern.contains("**")

@@ -1,11 +1,7 @@
 //! Commands on API keys, grants and roles.
 
-use std::collections::BTreeSet;
-
-use super::{Command, MAX_BATCH, Supplement};
 use crate::access::{Permissions, PrincipalName, TokenHash};
-use crate::automation::{AssignmentRule, Named};
-use crate::{LogTime, Malformed, Name, Path};
+use crate::{LogTime, Name, Path};
 
 /// A token for an API key.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -60,9 +56,6 @@ pub enum AccessChange {
 }
 
 impl AccessChange {
-    pub(crate) fn names_issuer(&self) -> bool {
-        matches!(self, Self::Grant(grant) | Self::Revoke(grant) if grant.principal.has_issuer())
-    }
 
     /// Its name, as in the protocol.
     pub fn name(&self) -> &'static str {
@@ -76,87 +69,5 @@ impl AccessChange {
             Self::PutRole(..) => "PutRole",
             Self::DeleteRole(_) => "DeleteRole",
         }
-    }
-}
-
-/// A plan, and after it some grants: all of it or nothing.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PlanWithGrants {
-    pub(crate) plan: Command,
-    pub(crate) grants: Vec<Assignment>,
-    rules: Vec<(Named, AssignmentRule)>,
-    supplement: Supplement,
-}
-
-impl PlanWithGrants {
-    pub(crate) fn names_issuer(&self) -> bool {
-        self.grants.iter().any(|grant| grant.principal.has_issuer())
-    }
-
-    /// `plan` is an `ApplyPlan` or an `ApplyAndPrune`, which stays as it is without grants.
-    pub fn command(plan: Command, grants: Vec<Assignment>) -> Result<Command, Malformed> {
-        Self::with_rules(plan, grants, Vec::new())
-    }
-
-    /// The same for a plan that may also have rules.
-    pub fn with_rules(
-        plan: Command,
-        grants: Vec<Assignment>,
-        rules: Vec<(Named, AssignmentRule)>,
-    ) -> Result<Command, Malformed> {
-        Self::with_supplement(plan, grants, rules, Supplement::default())
-    }
-
-    #[doc(hidden)]
-    pub fn with_supplement(
-        plan: Command,
-        grants: Vec<Assignment>,
-        rules: Vec<(Named, AssignmentRule)>,
-        supplement: Supplement,
-    ) -> Result<Command, Malformed> {
-        if rules.len() > MAX_BATCH {
-            return Err(Malformed::new(
-                "plan.rules",
-                format!("has {}; at most {MAX_BATCH} are allowed", rules.len()),
-            ));
-        }
-        let mut seen = BTreeSet::new();
-        if let Some(at) = rules.iter().position(|(named, _)| !seen.insert(named)) {
-            let Named { scope, name } = &rules[at].0;
-            return Err(Malformed::new(
-                format!("plan.rules[{at}]"),
-                format!("names {name} at {scope} a second time"),
-            ));
-        }
-        match grants.len() {
-            _ if !matches!(plan, Command::ApplyPlan(_) | Command::ApplyAndPrune(_)) => {
-                Err(Malformed::new("plan", "is missing"))
-            }
-            0 if rules.is_empty() && supplement.size() == 0 => Ok(plan),
-            0..=MAX_BATCH => Ok(Command::ApplyWithGrants(Box::new(Self { plan, grants, rules, supplement }))),
-            many => {
-                Err(Malformed::new("plan.grants", format!("has {many}; at most {MAX_BATCH} are allowed")))
-            }
-        }
-    }
-
-    /// The plan.
-    pub fn plan(&self) -> &Command {
-        &self.plan
-    }
-
-    #[doc(hidden)]
-    pub fn supplement(&self) -> &Supplement {
-        &self.supplement
-    }
-
-    /// The rules.
-    pub fn rules(&self) -> &[(Named, AssignmentRule)] {
-        &self.rules
-    }
-
-    /// The grants.
-    pub fn grants(&self) -> &[Assignment] {
-        &self.grants
     }
 }

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::{Command, HoldAmount, Reserve, check_duration, check_lines_of_tree, check_reason};
+use super::{HoldAmount, check_duration, check_lines_of_tree, check_reason};
 use crate::hold::BookingId;
 use crate::pool::MAX_WINDOWS;
 use crate::value::{Calendar, DAY_MS, END_OF_TIME, Every, Window, Zone};
@@ -21,7 +21,6 @@ pub struct Repeat {
 
 /// Promises capacity.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct CreateBooking {
     /// 1 to 64, of one tree.
     pub lines: Vec<HoldAmount>,
@@ -87,7 +86,6 @@ impl CreateBooking {
 
 /// Postpones the end of a booking's first window, and of the holds that end with it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ExtendBooking {
     pub booking: BookingId,
     pub end: LogTime,
@@ -107,39 +105,4 @@ fn check_end(start: LogTime, end: LogTime) -> Result<(), Malformed> {
         _ => return Ok(()),
     };
     Err(Malformed::new("end_ms", problem))
-}
-
-/// A reservation that draws on a booking.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ReserveBooked {
-    /// What is asked.
-    pub reserve: Reserve,
-    /// Which booking.
-    pub booking: BookingId,
-}
-
-/// A commit that may exceed limits, or a change of a limit that may break bookings.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Forced(pub(super) Command);
-
-impl Forced {
-    /// Refuses a command that has no such form.
-    pub fn new(command: Command) -> Result<Self, Malformed> {
-        match command {
-            Command::Commit(_)
-            | Command::CommitAndClose(_)
-            | Command::SetQuota(_)
-            | Command::AdjustQuota(_)
-            | Command::OverrideQuota(_)
-            | Command::CancelSchedule(_)
-            | Command::ApplyTemplate(_)
-            | Command::TransferQuota(_) => Ok(Self(command)),
-            _ => Err(Malformed::new("force", "is for commits and changes of limits")),
-        }
-    }
-
-    /// What is asked.
-    pub fn command(&self) -> &Command {
-        &self.0
-    }
 }

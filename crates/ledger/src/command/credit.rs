@@ -4,10 +4,10 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::check_amount;
+use super::{Action, check_amount};
 use crate::money::COST;
 use crate::value::{END_OF_TIME, check_length, check_printable};
-use crate::{Command, LogTime, Malformed, Name, Path};
+use crate::{LogTime, Malformed, Name, Path};
 
 /// Names a credit.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -62,15 +62,14 @@ impl AddCredit {
     }
 
     /// The same terms as a discount.
-    #[doc(hidden)]
-    pub fn into_discount(self) -> Result<Command, Malformed> {
+    pub fn into_discount(self) -> Result<Action, Malformed> {
         if self.credit.resource.as_str() != COST {
             return Err(Malformed::new("resource", format!("of a discount is {COST}")));
         }
         if (self.from, self.until, self.priority) != (None, None, Self::DEFAULT_PRIORITY) {
             return Err(Malformed::new("discount", "counts at once, so it has no start, expiry or priority"));
         }
-        Ok(Command::AddDiscount(self.checked()?.into()))
+        Ok(Action::AddDiscount(self.checked()?.into()))
     }
 }
 

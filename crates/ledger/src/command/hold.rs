@@ -1,4 +1,4 @@
-//! Commands on holds.
+//! Reservations, and the checks of lines.
 
 use std::collections::BTreeSet;
 use std::sync::Arc;
@@ -6,9 +6,10 @@ use std::sync::Arc;
 use rust_decimal::Decimal;
 
 use super::{JobRequest, check_duration};
-use crate::hold::{HoldFlags, Tags};
+use crate::hold::{BookingId, HoldFlags, Tags};
+use crate::pool::Scheduling;
 use crate::value::{MAX_AMOUNT, check_text};
-use crate::{HoldId, Labels, Malformed, Name, Path};
+use crate::{Labels, Malformed, Name, Path};
 
 /// Most lines of one reservation.
 pub const MAX_LINES: usize = 64;
@@ -38,12 +39,14 @@ pub struct Reserve {
     pub ttl_ms: Option<u64>,
     /// To find it by.
     pub tags: Option<Arc<Tags>>,
-    #[doc(hidden)]
     pub flags: HoldFlags,
-    #[doc(hidden)]
     pub cost: Option<Box<Decimal>>,
-    #[doc(hidden)]
     pub job: Option<Box<JobRequest>>,
+    pub scheduling: Scheduling,
+    /// How long it may wait in the queue.
+    pub wait_ms: Option<u64>,
+    /// The booking that it draws on.
+    pub booking: Option<BookingId>,
 }
 
 /// One part of a reservation.
@@ -119,13 +122,46 @@ impl Reserve {
             }
         }
         let tags = tags.filter(|tags| **tags != Tags::default());
-        Ok(Self { lines, mode, commit, ttl_ms, tags, flags: HoldFlags::default(), cost: None, job: None })
+        Ok(Self { lines, mode, commit, ttl_ms, tags, flags: HoldFlags::default(), cost: None, job: None, scheduling: Scheduling::default(), wait_ms: None, booking: None })
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn with_flags(self, flags: HoldFlags) -> Self {
         Self { flags, ..self }
+    }
+
+    pub fn with_scheduling(self, scheduling: Scheduling, wait_ms: Option<u64>) -> Result<Self, Malformed> {
+        if scheduling.confirm_release && !scheduling.preemptible {
+            return Err(Malformed::new("confirm_release", "is for a preemptible hold"));
+        }
+        if let Some(wait_ms) = wait_ms {
+            check_duration("wait_ms", wait_ms)?;
+            if self.mode != Mode::Strict || self.lines.iter().any(|line| line.if_sequence.is_some()) {
+                let problem = "is for a reservation that is not partial, forced or conditional";
+                return Err(Malformed::new("wait_ms", problem));
+            }
+        }
+        Ok(Self { scheduling, wait_ms, ..self })
+    }
+
+    pub fn drawing_on(self, booking: BookingId) -> Result<Self, Malformed> {
+        if self.scheduling.preemptible {
+            return Err(Malformed::new("booking_id", "is for a reservation that is not preemptible"));
+        }
+        if self.choices().nth(1).is_some() {
+            return Err(Malformed::new("alternatives", "do not go with a booking or a lease"));
+        }
+        Ok(Self { booking: Some(booking), ..self })
+    }
+
+    /// Whether it waits, draws on a booking, has a priority or is preemptible.
+    #[inline]
+    pub fn is_scheduled(&self) -> bool {
+        self.wait_ms.is_some() || self.booking.is_some() || self.scheduling != Scheduling::default()
+    }
+
+    pub(crate) fn drop_sequences(&mut self) {
+        Arc::make_mut(&mut self.lines).iter_mut().for_each(|line| line.if_sequence = None);
     }
 
     /// Asks for no more than a partial grant gave each line.
@@ -163,141 +199,19 @@ pub struct HoldAmount {
     pub amount: Decimal,
 }
 
-/// Makes a hold final: held becomes used.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Commit {
-    /// Which.
-    pub hold: HoldId,
-    /// How much of which lines; all that is held when empty. More than is held needs room.
-    pub lines: Vec<HoldAmount>,
-    /// Whether what is not committed is given back; otherwise it stays held.
-    pub is_final: bool,
-}
-
-impl Commit {
-    /// Of all that is held.
-    pub fn all(hold: HoldId) -> Self {
-        Self { hold, lines: Vec::new(), is_final: true }
-    }
-
-    /// Checks a commit.
-    pub fn new(hold: HoldId, lines: Vec<HoldAmount>, is_final: bool) -> Result<Self, Malformed> {
-        if lines.is_empty() && !is_final {
-            return Err(Malformed::new(
-                "final",
-                "is false, but without lines all is committed and nothing stays held",
-            ));
-        }
-        Ok(Self { hold, lines: check_lines_by(lines, check_amount_or_zero)?, is_final })
-    }
-
-    pub(crate) fn has_zero(&self) -> bool {
-        self.lines.iter().any(|line| line.amount.is_zero())
-    }
-}
-
-/// Records the actual use of a held call, and closes its hold.
-#[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct CommitActual {
-    /// It may have expired.
-    pub hold: HoldId,
-    /// Of any budgets, at the scopes of the hold.
-    pub lines: Vec<HoldAmount>,
-    /// They replace the hold's labels with the same keys.
-    pub labels: Labels,
-    #[doc(hidden)]
-    pub is_estimate: bool,
-    #[doc(hidden)]
-    pub cost: Option<Box<Decimal>>,
-}
-
-impl CommitActual {
-    pub fn new(hold: HoldId, lines: Vec<HoldAmount>, labels: Labels) -> Result<Self, Malformed> {
-        check_count(lines.len())?;
-        Ok(Self {
-            hold,
-            lines: check_lines_by(lines, check_amount_or_zero)?,
-            labels,
-            is_estimate: false,
-            cost: None,
-        })
-    }
-}
-
-/// Gives back what is live of a hold: first what is held, then what is committed.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Release {
-    /// Which.
-    pub hold: HoldId,
-    /// How much of which lines; all that is live when empty.
-    pub lines: Vec<HoldAmount>,
-}
-
-impl Release {
-    /// Of all that is live.
-    pub fn all(hold: HoldId) -> Self {
-        Self { hold, lines: Vec::new() }
-    }
-
-    /// Checks a release.
-    pub fn new(hold: HoldId, lines: Vec<HoldAmount>) -> Result<Self, Malformed> {
-        Ok(Self { hold, lines: check_lines(lines)? })
-    }
-}
-
-/// Moves the end of a hold: it lives so long from log time now.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Renew {
-    /// Which.
-    pub hold: HoldId,
-    /// How long from now.
-    pub ttl_ms: u64,
-}
-
-impl Renew {
-    /// Checks a renewal.
-    pub fn new(hold: HoldId, ttl_ms: u64) -> Result<Self, Malformed> {
-        check_duration("ttl_ms", ttl_ms)?;
-        Ok(Self { hold, ttl_ms })
-    }
-}
-
-/// Changes how much a hold takes. More needs room; less is always possible.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Resize {
-    /// Which.
-    pub hold: HoldId,
-    /// How much each of these lines takes afterwards, held and committed together.
-    pub lines: Vec<HoldAmount>,
-}
-
-impl Resize {
-    /// Checks a resizing.
-    pub fn new(hold: HoldId, lines: Vec<HoldAmount>) -> Result<Self, Malformed> {
-        check_count(lines.len())?;
-        Ok(Self { hold, lines: check_lines_by(lines, check_amount_or_zero)? })
-    }
-
-    /// Whether it takes a line away altogether.
-    pub(crate) fn has_zero(&self) -> bool {
-        self.lines.iter().any(|line| line.amount.is_zero())
-    }
-}
-
-fn check_count(lines: usize) -> Result<(), Malformed> {
+pub(super) fn check_count(lines: usize) -> Result<(), Malformed> {
     if lines == 0 || lines > MAX_LINES {
         return Err(Malformed::new("lines", format!("has {lines}; 1 to {MAX_LINES} are allowed")));
     }
     Ok(())
 }
 
-fn check_lines(lines: Vec<HoldAmount>) -> Result<Vec<HoldAmount>, Malformed> {
+pub(super) fn check_lines(lines: Vec<HoldAmount>) -> Result<Vec<HoldAmount>, Malformed> {
     check_lines_by(lines, check_amount)
 }
 
 /// Lines of a hold are told apart by scope and resource, so none may be named twice.
-fn check_lines_by(
+pub(super) fn check_lines_by(
     mut lines: Vec<HoldAmount>,
     check_amount: fn(Decimal) -> Result<(), &'static str>,
 ) -> Result<Vec<HoldAmount>, Malformed> {

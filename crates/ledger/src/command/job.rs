@@ -4,8 +4,8 @@ use std::collections::BTreeSet;
 use std::sync::Arc;
 
 use super::{Line, Mode, Reserve, check_duration};
-use crate::retry::Key;
-use crate::{HoldId, Malformed, Name, Path};
+use crate::retry::check_key;
+use crate::{Malformed, Name, Path};
 
 /// The request's own lines included.
 const MAX_ALTERNATIVES: usize = 8;
@@ -20,7 +20,6 @@ pub struct JobRequest {
 }
 
 impl Reserve {
-    #[doc(hidden)]
     pub fn with_job(mut self, mut job: JobRequest) -> Result<Self, Malformed> {
         if job == JobRequest::default() {
             return Ok(self);
@@ -29,7 +28,7 @@ impl Reserve {
             span.map_or(Ok(()), |span| check_duration(field, span))?;
         }
         if let Some(name) = &job.name {
-            Key::unhashed("name", name)?;
+            check_key("name", name)?;
             // The name then moves with its hold, and needs the same permissions.
             if self.lines().iter().any(|line| line.scope != self.lines()[0].scope) {
                 return Err(Malformed::new("name", "is for a hold whose lines all have one scope"));
@@ -75,12 +74,6 @@ impl Reserve {
     }
 }
 
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
-pub struct UpdateHold {
-    pub hold: HoldId,
-    pub change: HoldChange,
-}
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HoldChange {
@@ -90,14 +83,6 @@ pub enum HoldChange {
     Acknowledge,
 }
 
-impl UpdateHold {
-    pub fn new(hold: HoldId, change: HoldChange) -> Result<Self, Malformed> {
-        if let HoldChange::RunTime(run_ms) = change {
-            check_duration("run_ms", run_ms)?;
-        }
-        Ok(Self { hold, change })
-    }
-}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reclaim {

@@ -4,16 +4,14 @@ use rust_decimal::Decimal;
 
 use super::{Mode, Reserve, check_amount_or_zero, check_duration};
 use crate::value::HOUR_MS;
-use crate::{HoldId, Malformed};
+use crate::{Malformed};
 
 /// Locks and prices reach a lease only when it is renewed.
 const MAX_TTL_MS: u64 = 24 * HOUR_MS;
 
 /// Records the use of a lease, and then tops it up and renews it, or closes it.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct ReportLease {
-    pub hold: HoldId,
     /// Cumulative, so that a lost or repeated report does no harm.
     pub used: Decimal,
     /// The most to add.
@@ -25,7 +23,6 @@ pub struct ReportLease {
 
 impl ReportLease {
     pub fn new(
-        hold: HoldId,
         used: Decimal,
         top_up: Decimal,
         ttl_ms: Option<u64>,
@@ -38,12 +35,11 @@ impl ReportLease {
         if close && (ttl_ms.is_some() || !top_up.is_zero()) {
             return Err(Malformed::new("close", "ends the lease, so it takes no top-up and no time to live"));
         }
-        Ok(Self { hold, used: used.normalize(), top_up: top_up.normalize(), ttl_ms, close })
+        Ok(Self { used: used.normalize(), top_up: top_up.normalize(), ttl_ms, close })
     }
 }
 
 impl Reserve {
-    #[doc(hidden)]
     pub fn into_lease(mut self) -> Result<Self, Malformed> {
         if self.lines().len() > 1 {
             return Err(Malformed::new("lines", "must be a single line: a lease is a slice of one budget"));

@@ -2,29 +2,32 @@
 
 use std::collections::BTreeSet;
 
-use super::{MAX_BATCH, NewPolicy, PutTemplate};
+use super::{Assignment, MAX_BATCH, NewPolicy, PutTemplate, SetPrice};
+use crate::automation::{AssignmentRule, Named};
 use crate::tree::{ChildPolicy, Schema};
-use crate::value::version;
-use crate::{Labels, Malformed, Name, Path, Resource, command};
+use crate::{Labels, Malformed, Name, Path, QuotaName, Resource};
 
-/// What there should be. What it does not name stays as it is.
+/// What there should be. What it does not name stays as it is, unless it prunes.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Plan {
     /// Resources to be registered; one that is registered must have the same unit and kind, and gets at least these
-    /// decimals (at cluster version 12: must have them).
+    /// decimals.
     pub resources: Vec<Resource>,
     /// Templates; one that says the same already stays at its version.
     pub templates: Vec<PutTemplate>,
     /// Scopes, in any order.
     pub scopes: Vec<PlannedScope>,
-}
-
-/// A plan that also deletes what it does not name at and below its topmost scopes.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct ApplyAndPrune {
-    /// What there should be.
-    pub plan: Plan,
-    /// Scopes of the plan whose other quotas and children stay.
+    pub rules: Vec<(Named, AssignmentRule)>,
+    /// Quotas whose limit the limits below may exceed.
+    pub oversubscribed: Vec<QuotaName>,
+    /// Quotas that must not exist, even where a rule would assign them.
+    pub absent: Vec<QuotaName>,
+    /// In effect at once.
+    pub prices: Vec<SetPrice>,
+    pub grants: Vec<Assignment>,
+    /// Deletes the scopes and quotas that the plan does not name, at and below its topmost scopes.
+    pub prune: bool,
+    /// The scopes whose other quotas and children survive pruning.
     pub keep_unnamed: BTreeSet<Path>,
 }
 
@@ -57,24 +60,30 @@ pub struct PlannedQuota {
 }
 
 impl Plan {
-    /// How many things it names.
+    /// The number of its resources, templates, scopes and quotas.
     pub fn size(&self) -> usize {
         let quotas: usize = self.scopes.iter().map(|scope| scope.quotas.len()).sum();
         self.resources.len() + self.templates.len() + self.scopes.len() + quotas
     }
 
-    /// Checks a plan: nothing is named twice, and it is not larger than what can be done at once.
-    pub fn checked(self) -> Result<Self, Malformed> {
-        self.checked_up_to(MAX_BATCH)
+    /// The number of its prices, and of its absent and oversubscribed quotas.
+    pub fn supplement_size(&self) -> usize {
+        self.prices.len() + self.absent.len() + self.oversubscribed.len()
     }
 
-    /// As [`Plan::checked`], for a plan of at most `most` items.
-    #[doc(hidden)]
-    pub fn checked_up_to(self, most: usize) -> Result<Self, Malformed> {
-        let size = self.size();
-        if size == 0 {
+    /// Checks that it names nothing twice, does not contradict itself, and has at most `most` items.
+    pub fn checked(self, most: usize) -> Result<Self, Malformed> {
+        if self.size() + self.supplement_size() + self.rules.len() + self.grants.len() == 0 {
             return Err(Malformed::new("plan", "names nothing"));
         }
+        self.check_tree(most)?;
+        self.check_supplement(most)?;
+        self.check_rules_and_grants()?;
+        Ok(self)
+    }
+
+    fn check_tree(&self, most: usize) -> Result<(), Malformed> {
+        let size = self.size();
         if size > most {
             let problem = format!("names {size} things; at most {most} can be changed at once: split it");
             return Err(Malformed::new("plan", problem));
@@ -113,15 +122,50 @@ impl Plan {
                 }
             }
         }
-        Ok(self)
+        Ok(())
     }
-}
 
-impl Plan {
-    pub(crate) fn since(&self) -> version::Version {
-        let of_templates =
-            self.templates.iter().flat_map(|template| &template.quotas).map(|quota| &quota.policy);
-        let of_scopes = self.scopes.iter().flat_map(|scope| &scope.quotas).map(|quota| &quota.policy);
-        command::since(of_templates.chain(of_scopes))
+    fn check_supplement(&self, most: usize) -> Result<(), Malformed> {
+        if self.supplement_size() > most {
+            let problem = format!("has more than {most} prices, absent and oversubscribed quotas: split it");
+            return Err(Malformed::new("plan", problem));
+        }
+        let mut seen = BTreeSet::new();
+        if let Some(at) = self.prices.iter().position(|price| {
+            !seen.insert((
+                &price.resource,
+                &price.scope,
+                &price.into,
+                price.entry.as_ref().map(|labels| labels.iter().collect::<Vec<_>>()),
+            ))
+        }) {
+            let problem = format!("names a price of {} a second time", self.prices[at].resource);
+            return Err(Malformed::new(format!("plan.prices[{at}]"), problem));
+        }
+        let absent: BTreeSet<_> = self.absent.iter().map(|quota| (&quota.scope, &quota.resource)).collect();
+        for (position, scope) in self.scopes.iter().enumerate() {
+            if let Some(at) =
+                scope.quotas.iter().position(|quota| absent.contains(&(&scope.path, &quota.resource)))
+            {
+                let field = format!("plan.scopes[{position}].quotas[{at}]");
+                return Err(Malformed::new(field, "is also among absent_quotas: keep one"));
+            }
+        }
+        Ok(())
+    }
+
+    fn check_rules_and_grants(&self) -> Result<(), Malformed> {
+        for (field, count) in [("plan.rules", self.rules.len()), ("plan.grants", self.grants.len())] {
+            if count > MAX_BATCH {
+                return Err(Malformed::new(field, format!("has {count}; at most {MAX_BATCH} are allowed")));
+            }
+        }
+        let mut seen = BTreeSet::new();
+        if let Some(at) = self.rules.iter().position(|(named, _)| !seen.insert(named)) {
+            let Named { scope, name } = &self.rules[at].0;
+            let problem = format!("names {name} at {scope} a second time");
+            return Err(Malformed::new(format!("plan.rules[{at}]"), problem));
+        }
+        Ok(())
     }
 }

@@ -6,7 +6,6 @@ use rust_decimal::Decimal;
 
 use super::{check_amount, check_reason};
 use crate::tree::{Enforcement, OnReduce, Pacing, PolicyField, Timing};
-use crate::value::version::{self, Version};
 use crate::value::{MAX_AMOUNT, MAX_DURATION_MS, MAX_OVERCOMMIT, OVERCOMMIT_DECIMALS};
 use crate::{LogTime, Malformed, Name, Path, Revision};
 
@@ -68,7 +67,6 @@ pub struct NewPolicy {
     pub allow_transfer: bool,
     /// Its period and its rate.
     pub timing: Timing<Decimal>,
-    #[doc(hidden)]
     pub pacing: Pacing<Decimal>,
 }
 
@@ -315,29 +313,5 @@ impl TransferQuota {
             ));
         }
         Ok(Self { resource, from, to, amount: amount.normalize(), until, if_from_version, if_to_version })
-    }
-}
-
-/// The first cluster version that has all of these policies.
-pub(crate) fn since<'a>(policies: impl Iterator<Item = &'a NewPolicy>) -> Version {
-    let since = |policy: &NewPolicy| match policy {
-        _ if !policy.pacing.label_caps.is_empty() || policy.pacing.auto_approve.is_some() => 15,
-        _ if policy.pacing.sharing.max_run_ms.or(policy.pacing.sharing.half_life_ms).is_some() => 15,
-        _ if !policy.pacing.is_empty() => 14,
-        _ if policy.timing != Timing::NONE => 13,
-        _ => version::OLDEST,
-    };
-    policies.map(since).fold(version::OLDEST, Version::max)
-}
-
-impl SetQuota {
-    pub(crate) fn since(&self) -> Version {
-        let of_mask = match self.fields.iter().flatten().max() {
-            Some(field) if *field >= PolicyField::LabelCaps => 15,
-            Some(field) if *field >= PolicyField::Caps => 14,
-            Some(field) if *field >= PolicyField::Period => 13,
-            _ => version::OLDEST,
-        };
-        of_mask.max(since([&self.policy].into_iter()))
     }
 }

@@ -3,15 +3,14 @@
 use rust_decimal::Decimal;
 
 use super::hold::check_amount_or_zero;
-use super::{Command, HoldAmount, MAX_LINES, Mode, SetPrice};
+use super::{Action, HoldAmount, MAX_LINES, Mode, SetPrice, Settlement};
 use crate::money::COST;
 use crate::{Labels, LogTime, Malformed, Name, Path};
 
 const MAX_MARKUP: u32 = 100_000;
 const MARKUP_DECIMALS: u32 = 4;
 
-impl Command {
-    #[doc(hidden)]
+impl Action {
     pub fn with_cost(mut self, cost: Decimal) -> Result<Self, Malformed> {
         let malformed = |problem: &str| Malformed::new("cost", problem);
         check_amount_or_zero(cost).map_err(|_| malformed("is not from 0 to 10^18"))?;
@@ -19,18 +18,18 @@ impl Command {
             |lines: &[HoldAmount]| lines.iter().map(|it| (it.scope.clone(), it.resource.clone())).collect();
         let (lines, field): (Vec<_>, _) = match &mut self {
             Self::Reserve(it)
-                if it
+                if !it.is_scheduled() && it
                     .job
                     .as_ref()
                     .is_some_and(|job| job.run_ms.is_some() || !job.alternatives.is_empty()) =>
             {
                 return Err(malformed("does not go with alternatives or a run time"));
             }
-            Self::Reserve(it) if !it.commit && it.mode != Mode::Partial && !it.flags.any() => {
+            Self::Reserve(it) if !it.commit && it.mode != Mode::Partial && !it.flags.any() && !it.is_scheduled() => {
                 (it.lines().iter().map(|it| (it.scope.clone(), it.resource.clone())).collect(), &mut it.cost)
             }
             Self::Consume(it) => (places(&it.lines), &mut it.cost),
-            Self::CommitActual(it) => (places(&it.lines), &mut it.cost),
+            Self::Settle(_, Settlement::Actual(it)) => (places(&it.lines), &mut it.cost),
             _ => {
                 return Err(malformed(
                     "is for a spend, a commit of actual use, or a plain hold: not one that is partial, committed, \
@@ -50,7 +49,6 @@ impl Command {
 
 impl SetPrice {
     /// `None` inherits.
-    #[doc(hidden)]
     pub fn markup(
         scope: Option<Path>,
         percent: Option<Decimal>,
@@ -76,7 +74,6 @@ impl SetPrice {
         })
     }
 
-    #[doc(hidden)]
     pub fn is_markup(&self) -> bool {
         self.resource.as_str() == COST
     }

@@ -24,16 +24,14 @@ pub struct Request {
 
 impl Request {
     /// Whose turn it is in a fair queue: the tenant, or on an open cluster the actor.
-    #[doc(hidden)]
     pub fn queue_name(&self) -> Arc<str> {
         identity_of(&self.actor).map_or_else(|| Arc::clone(&self.actor), |identity| identity.tenant().into())
     }
 
     /// The same with the idempotency keys of its principal; `None` if that changes nothing.
     #[inline]
-    #[doc(hidden)]
     pub fn with_own_keys(&self) -> Option<Self> {
-        if !matches!(self.command, Command::Keyed(_) | Command::ByHoldKey(_) | Command::Batch(_)) {
+        if !self.command.has_keys() {
             return None;
         }
         let identity = identity_of(&self.actor)?;
@@ -41,11 +39,8 @@ impl Request {
         request.command.own_keys(&identity);
         Some(request)
     }
-}
 
-impl Request {
     /// The id under which it is remembered.
-    #[doc(hidden)]
     pub fn own_id(&self) -> RequestId {
         IdSpaces::default().own(self.id, self.fingerprint, &self.actor).id
     }

@@ -11,7 +11,6 @@ use crate::{Labels, LogTime, Malformed, Name, Path, QuotaName, Resource, Resourc
 
 /// Spends budgets and leaves no hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Consume {
     /// 1 to 64, of one tree.
     pub lines: Vec<HoldAmount>,
@@ -20,11 +19,8 @@ pub struct Consume {
     /// Over limits and rates if need be.
     pub force: bool,
     /// Of late use: selects the price and the date.
-    #[doc(hidden)]
     pub used_at: Option<LogTime>,
-    #[doc(hidden)]
     pub is_estimate: bool,
-    #[doc(hidden)]
     pub cost: Option<Box<Decimal>>,
 }
 
@@ -44,7 +40,6 @@ impl Consume {
 
 /// Takes a spend back.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Refund {
     /// 1 to 64, of one tree.
     pub lines: Vec<HoldAmount>,
@@ -53,7 +48,6 @@ pub struct Refund {
     /// When it was spent; now when absent.
     pub spent_at: Option<LogTime>,
     /// With a charge, no lines mean all that is left of it.
-    #[doc(hidden)]
     pub charge: Option<Box<NamedCharge>>,
 }
 
@@ -70,7 +64,6 @@ impl Refund {
         Ok(Self { lines: check_lines_of_tree(lines)?, tags: shared(tags), spent_at, charge: None })
     }
 
-    #[doc(hidden)]
     pub fn of_charge(charge: NamedCharge, lines: Vec<HoldAmount>) -> Result<Self, Malformed> {
         let lines = if lines.is_empty() { lines } else { check_lines_of_tree(lines)? };
         Ok(Self { lines, tags: None, spent_at: None, charge: Some(Box::new(charge)) })
@@ -94,7 +87,6 @@ pub struct ResetQuota {
 
 /// Sets the price of a resource from a time on.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct SetPrice {
     /// What is priced.
     pub resource: Name,
@@ -109,10 +101,8 @@ pub struct SetPrice {
     /// Now when absent.
     pub effective_at: Option<LogTime>,
     /// Per million units of a budget.
-    #[doc(hidden)]
     pub per_million: bool,
     /// The labels of its [`PriceEntry`](crate::money::PriceEntry); `None` for a plain price.
-    #[doc(hidden)]
     pub entry: Option<Labels>,
 }
 

@@ -38,8 +38,10 @@ impl CreateScope {
 pub struct UpdateScope {
     /// Which.
     pub path: Path,
-    /// Replaces all labels.
+    /// Replaces all labels, unless this is a patch.
     pub labels: Option<Labels>,
+    /// Of a patch: the keys of the labels to remove, ascending.
+    pub patch: Option<Vec<String>>,
     /// Replaces the levels; only at the root, and only if all scopes fit.
     pub schema: Option<Schema>,
     /// Replaces how limits nest; only at the root, and only if all limits fit.
@@ -61,26 +63,17 @@ impl UpdateScope {
                 "is missing, and so is everything else that could be changed",
             ));
         }
-        Ok(Self { path, labels, schema, child_policy })
+        Ok(Self { path, labels, patch: None, schema, child_policy })
     }
-}
 
-/// An update whose labels are merged into those of its scope.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct PatchScope {
-    pub update: UpdateScope,
-    /// The keys of the labels to take away, ascending.
-    pub removed: Vec<String>,
-}
-
-impl PatchScope {
-    pub fn new(update: UpdateScope, mut removed: Vec<String>) -> Result<Self, Malformed> {
+    /// Merges its labels into those of the scope, and removes the labels with these keys.
+    pub fn into_patch(self, mut removed: Vec<String>) -> Result<Self, Malformed> {
         removed.sort_unstable();
         removed.dedup();
         Labels::new("remove_labels", removed.iter().map(|key| (key.clone(), String::new())))?;
-        match removed.iter().find(|key| update.labels.as_ref().is_some_and(|it| it.get(key).is_some())) {
+        match removed.iter().find(|key| self.labels.as_ref().is_some_and(|it| it.get(key).is_some())) {
             Some(key) => Err(Malformed::new("remove_labels", format!("has {key:?}, which is also set"))),
-            None => Ok(Self { update, removed }),
+            None => Ok(Self { patch: Some(removed), ..self }),
         }
     }
 }

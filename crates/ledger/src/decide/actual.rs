@@ -11,6 +11,7 @@ use super::lines::{Found, find_lines_of_kind};
 use super::settle::closed;
 use super::spend::{basis, changes, spend};
 use super::{Context, Decided, lease, reported};
+use crate::event::EventDetails;
 use crate::access::Identity;
 use crate::command::{CommitActual, HoldAmount};
 use crate::hold::Tags;
@@ -81,13 +82,9 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
     let mut spend = spend(Context { actor: &call.actor, ..cx }, &lines, Some(&tags), admitted.overruns);
     spend.hold = hold;
     let body = Body::Consumed(spend);
-    Ok(Decision {
-        cost: admitted.cost,
-        actual_of: Some(id),
+    Ok(Decision::new(body, admitted.touched).with(EventDetails { actual_of: Some(id),
         reported,
-        basis: basis(command.is_estimate),
-        ..Decision::new(body, admitted.touched)
-    })
+        basis: basis(command.is_estimate), ..EventDetails::of_cost(admitted.cost) }))
 }
 
 /// The meterer reports a whole call, so the part that others committed at the same price is not charged again.

@@ -2,19 +2,21 @@
 
 use std::collections::BTreeSet;
 
+use quorate_base::reason;
+
 use super::Context;
 use super::lines::hold_named;
-use crate::command::{Action, Conditional, Subject};
+use crate::command::{Action, Precondition, Subject};
 use crate::{HoldId, Rejection, Revision, ScopeId, State, malformed, refusal, rules};
 
 /// Keys are indexed by principal, so those of the newer holds are searched.
 pub(crate) const MAX_NEWER_KEYS: usize = 8_192;
 
-pub(crate) fn check(cx: Context<'_>, conditional: &Conditional, action: Action<'_>) -> Result<(), Rejection> {
-    let (state, Conditional { holds, key, .. }) = (cx.state, conditional);
+pub(crate) fn check(cx: Context<'_>, condition: &Precondition, action: &Action) -> Result<(), Rejection> {
+    let (state, Precondition { holds, key, .. }) = (cx.state, condition);
     let own =
         if let Action::Settle(hold, _) = action { Some(hold_named(state, hold, cx.now)?) } else { None };
-    let revision = fence(cx, conditional, own.iter().chain(holds).copied().max())?;
+    let revision = fence(cx, condition, own.iter().chain(holds).copied().max())?;
     if revision > state.revision() {
         let problem = format!("is {revision}, which the ledger has not reached");
         return Err(malformed("if_unchanged.revision", problem));
@@ -31,8 +33,8 @@ pub(crate) fn check(cx: Context<'_>, conditional: &Conditional, action: Action<'
 }
 
 /// Refuses a revision that a restore may have lost, and returns the one to compare with.
-fn fence(cx: Context<'_>, conditional: &Conditional, newest: Option<HoldId>) -> Result<Revision, Rejection> {
-    let (state, &Conditional { revision, epoch_id, .. }) = (cx.state, conditional);
+fn fence(cx: Context<'_>, condition: &Precondition, newest: Option<HoldId>) -> Result<Revision, Rejection> {
+    let (state, &Precondition { revision, epoch_id, .. }) = (cx.state, condition);
     // A hold of the current epoch shows that its sender has read this history.
     let is_current = epoch_id.is_none() && newest.is_some_and(|hold| hold > state.epoch().hold_offset());
     if !state.has(rules::EPOCH_FENCES) || is_current {
@@ -74,5 +76,5 @@ fn check_key(state: &State, key: &str, revision: Revision, subject: Subject<'_>)
 }
 
 fn failed(violation: String) -> Rejection {
-    refusal(Conditional::FAILED, violation)
+    refusal(reason::HOLD_CHANGED, violation)
 }

@@ -152,7 +152,6 @@ impl Closing<'_> {
 
 impl State {
     /// The scopes from a number on, and whether each is within `top`. Unlike paths, numbers cover deleted customers.
-    #[doc(hidden)]
     pub fn customer_scan(&self, top: Option<ScopeId>, cursor: u32) -> impl Iterator<Item = (ScopeId, bool)> {
         let single = top.filter(|top| self.is_customer(*top));
         let is_within = move |id| {
@@ -192,7 +191,6 @@ impl State {
     }
 
     /// The months of a customer that are not closed, each as if those before it were.
-    #[doc(hidden)]
     pub fn open_statements(&self, id: ScopeId, now: LogTime) -> Vec<Statement> {
         let Some(mut customer) = self.money.customer(&self.tree, id) else { return Vec::new() };
         let current = self

@@ -16,6 +16,7 @@ use super::quota::transfer::most;
 use super::reserve::{expiry, quota_of, rooms};
 use super::settle::{closed, expired};
 use super::{Context, Decided, price, quota_name};
+use crate::event::EventDetails;
 use crate::command::ReportLease;
 use crate::event::{HoldAfter, Spend};
 use crate::hold::Tags;
@@ -178,7 +179,7 @@ pub(crate) fn report(cx: Context<'_>, id: HoldId, command: &ReportLease) -> Deci
     }
     let after = HoldAfter { lines: vec![event_line(state, &after)], expires_at };
     let body = Body::LeaseReported { hold: id, origin: hold.origin(), after, overruns: admitted.overruns };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    Ok(Decision::new(body, admitted.touched).with(EventDetails::of_cost(admitted.cost)))
 }
 
 /// The client may have spent all that it had not reported.
@@ -188,7 +189,10 @@ pub(super) fn forfeit(cx: Context<'_>, id: HoldId) -> Decided {
         Admission { caps_cost: cx.force, ..Admission::unchecked(Metering::expired(cx.state, cx.now, hold)) };
     let closed = close(cx, hold, hold.lines[0].held.units(), admission)?;
     let basis = if cx.state.has(rules::RECEIPTS) { Basis::Forfeited } else { Basis::Measured };
-    Ok(Decision { spent_at: admission.metering.spent_at, basis, ..closed })
+    Ok(closed.edited(|details| {
+        details.basis = basis;
+        details.date_itemized_charge(admission.metering.spent_at);
+    }))
 }
 
 fn close(cx: Context<'_>, hold: &PackedHold, spent: i128, admission: Admission) -> Decided {
@@ -205,7 +209,7 @@ fn close(cx: Context<'_>, hold: &PackedHold, spent: i128, admission: Admission) 
         overruns: admitted.overruns,
     };
     let body = Body::Consumed(Box::new(spend));
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    Ok(Decision::new(body, admitted.touched).with(EventDetails::of_cost(admitted.cost)))
 }
 
 /// The cost of a spend, at the price at which the lease was last admitted. After a move that price is no longer on the

@@ -125,10 +125,10 @@ pub(super) fn event_lines(state: &State, lines: &[HoldLine]) -> Vec<EventLine> {
 }
 
 #[inline]
-pub(crate) fn hold_named(state: &State, hold: HoldRef<'_>, now: LogTime) -> Result<HoldId, Rejection> {
+pub(crate) fn hold_named(state: &State, hold: &HoldRef, now: LogTime) -> Result<HoldId, Rejection> {
     match hold {
-        HoldRef::Id(id) => Ok(id),
+        HoldRef::Id(id) => Ok(*id),
         HoldRef::Key(key) => state.hold_with_key(key, now),
-        HoldRef::Name(scope, name) => state.hold_with_name(scope, name.as_str(), now),
+        HoldRef::Name(scope, name) => state.hold_with_name(scope, name, now),
     }
 }

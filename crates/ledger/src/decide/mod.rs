@@ -1,6 +1,6 @@
 //! Deciding: reads the state, changes nothing, reports everything that is wrong.
 //!
-//! [`operation`] leads to the rule of each action, and every rule that changes a counter goes through `admission`. The
+//! [`command`] leads to the rule of each action, and every rule that changes a counter goes through `admission`. The
 //! steps of each stand in the order of precedence that [`Rejection`] documents.
 
 pub(crate) mod access;
@@ -36,7 +36,7 @@ use self::lines::hold_named;
 use self::pool::{booked, booking, queue};
 use self::quota::{guarantee, increase, schedule, transfer};
 use self::settings::{compact, record_operation, upgrade};
-use crate::command::{Action, Operation};
+use crate::command::{Action, Command};
 use crate::state::Due;
 use crate::{Body, Decision, LogTime, Name, Path, QuotaName, Rejection, ResourceId, Scope, State};
 
@@ -67,15 +67,15 @@ pub(super) type Decided = Result<Decision, Rejection>;
 
 /// Bookings and guarantees are guarded here, so that no way to lower a limit can forget them.
 #[inline]
-pub(super) fn operation(cx: Context<'_>, operation: &Operation<'_>) -> Decided {
-    let cx = Context { force: cx.force || operation.force, ..cx };
-    if let Some(condition) = operation.condition {
-        conditional::check(cx, condition, operation.action)?;
+pub(super) fn command(cx: Context<'_>, command: &Command) -> Decided {
+    let cx = Context { force: cx.force || command.force, ..cx };
+    if let Some(condition) = &command.if_unchanged {
+        conditional::check(cx, condition, &command.action)?;
     }
-    if matches!(operation.action, Action::Reserve(_) | Action::Settle(..) | Action::Consume(_)) {
-        return unguarded(cx, &operation.action);
+    if matches!(command.action, Action::Reserve(_) | Action::Settle(..) | Action::Consume(_)) {
+        return unguarded(cx, &command.action);
     }
-    let decision = unguarded(cx, &operation.action)?;
+    let decision = unguarded(cx, &command.action)?;
     if !cx.places_later {
         let is_forced = cx.force || matches!(decision.body, Body::ScopeMoved { forced: true, .. });
         guarantee::guard(cx, &decision.body, is_forced)?;
@@ -83,12 +83,12 @@ pub(super) fn operation(cx: Context<'_>, operation: &Operation<'_>) -> Decided {
     booked::guard(cx, decision)
 }
 
-pub(super) fn unguarded(cx: Context<'_>, action: &Action<'_>) -> Decided {
-    match *action {
+pub(super) fn unguarded(cx: Context<'_>, action: &Action) -> Decided {
+    match action {
         Action::Reserve(it) => queue::reserve_or_wait(cx, it),
         Action::Settle(hold, it) => settle::settle(cx, hold_named(cx.state, hold, cx.now)?, it),
         Action::CreateScope(it) => tree::create(cx, it),
-        Action::UpdateScope(it, removed) => tree::update(cx, it, removed),
+        Action::UpdateScope(it) => tree::update(cx, it),
         Action::MoveScope(it) => tree::relocate(cx, it),
         Action::DeleteScope(it) => tree::delete(cx, it),
         Action::DeleteIdleScope(it) => idle::delete_idle(cx, it),
@@ -129,7 +129,7 @@ pub(super) fn unguarded(cx: Context<'_>, action: &Action<'_>) -> Decided {
         Action::Access(it) => access::decide(cx, it),
         Action::Automation(it) => automation::decide(cx, it),
         // The key is remembered as that of any command.
-        Action::ClaimKey => Ok(unchanged("ClaimKey", 0)),
+        Action::ClaimKey(_) => Ok(unchanged("ClaimKey", 0)),
         Action::Batch(_)
         | Action::ApplyPlan(_)
         | Action::ApplyTemplate(_)

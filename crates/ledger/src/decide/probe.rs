@@ -55,6 +55,11 @@ impl Probe<'_> {
         (room.is_some() || units < bound).then(|| zero.total(units))
     }
 
+    /// The least max-run of the quotas on the path.
+    pub fn max_run_ms(self) -> Option<u64> {
+        self.state.path_up(self.scope).filter_map(|scope| scope.quota(self.resource)?.max_run_ms()).min()
+    }
+
     /// The budgets that pay for the resource.
     pub fn budgets(self) -> Vec<ResourceId> {
         let Self { state, now, scope, resource, .. } = self;

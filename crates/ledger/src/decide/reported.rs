@@ -68,7 +68,7 @@ fn draws_pack(state: &State, line: &Found<'_>, now: LogTime) -> bool {
 pub(super) fn check_settlement(
     state: &State,
     id: HoldId,
-    settlement: Settlement<'_>,
+    settlement: &Settlement,
 ) -> Result<(), Rejection> {
     if !state.money.markups().contains_key(&id)
         || settlement.lines().is_empty()

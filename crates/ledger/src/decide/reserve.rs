@@ -12,23 +12,36 @@ use super::lines::{Found, check_governed, event_lines, find_reserved};
 use super::pool::{booking, job};
 use super::quota::transfer::most;
 use super::{Context, Decided, lease, legacy, quota_name, reported};
-use crate::command::{Line, Mode, Reservation, Reserve};
+use crate::event::EventDetails;
+use crate::command::{Line, Mode, Reserve};
 use crate::event::Reserved;
 use crate::outcome::Mismatch;
 use crate::pool::Waiter;
 use crate::value::MAX_AMOUNT;
-use crate::{Body, Decision, HoldLine, Place, Quota, Rejection, ResourceId, Scope, ScopeId, State, rules};
+use crate::{Body, Decision, HoldId, HoldLine, LogTime, Place, Quota, Rejection, ResourceId, Scope, ScopeId, State, rules};
+
+/// One way to grant a reservation.
+#[derive(Clone, Copy, Default)]
+pub(crate) struct Attempt<'a> {
+    /// The position of its lines among the alternatives of the request.
+    pub(crate) alternative: u8,
+    /// Of a probe: it starts after this delay, by which victims have made its room.
+    pub(crate) starts_in: Option<u64>,
+    /// Of a probe: its priced victims with the ends of their notices, in the order of their ids.
+    pub(crate) victims: &'a [(HoldId, LogTime)],
+}
 
 /// A waiter keeps its id. Only with `explains` does a denial look for the time at which it would fit.
 pub(crate) fn reserve(
     cx: Context<'_>,
-    reservation: Reservation<'_>,
+    terms: &Reserve,
+    attempt: Attempt<'_>,
     waiter: Option<&Waiter>,
     explains: bool,
 ) -> Decided {
-    let (state, Reservation { terms, booking, scheduling, .. }) = (cx.state, reservation);
-    let Reserve { commit, flags, mode, .. } = *terms;
-    let asked_lines = terms.choices().nth(reservation.alternative.into()).unwrap_or(terms.lines());
+    let state = cx.state;
+    let Reserve { commit, flags, mode, booking, scheduling, .. } = *terms;
+    let asked_lines = terms.choices().nth(attempt.alternative.into()).unwrap_or(terms.lines());
     let mut lines = find_reserved(state, asked_lines)?;
     let reported =
         reported::add_line(cx, &mut lines, terms.cost.as_deref(), terms.tags.as_ref(), None, cx.now)?;
@@ -38,8 +51,8 @@ pub(crate) fn reserve(
         tags: terms.tags.as_ref(),
         preemptible: scheduling.preemptible,
         priority: scheduling.priority,
-        starts_in: reservation.starts_in,
-        victims: reservation.victims,
+        starts_in: attempt.starts_in,
+        victims: attempt.victims,
         waiter,
         new_flags: Some(flags),
         run_cost: RunCost::Admitted,
@@ -49,7 +62,7 @@ pub(crate) fn reserve(
     };
     check_open(state, step)?;
     check_sequences(state, asked_lines, &lines)?;
-    let job = job::terms(cx, step, &reservation, waiter)?;
+    let job = job::terms(cx, step, terms, attempt.alternative, waiter)?;
     step.new_run = job.as_ref().and_then(|job| job.run);
     if !commit {
         let window_end =
@@ -96,17 +109,14 @@ pub(crate) fn reserve(
         overruns,
     };
     let queued = waiter.map(|waiter| (waiter.queued_at, waiter.origin().actor));
-    Ok(Decision {
-        cost,
-        booking,
+    Ok(Decision::new(Body::Reserved(reserved), touched).with(EventDetails { booking,
         flags,
-        scheduling,
+        // The priority of a non-preemptible hold matters only in the queue.
+        scheduling: if scheduling.preemptible || waiter.is_some() { scheduling } else { Default::default() },
         job,
         name: waiter.map_or(terms.name(), |waiter| waiter.terms.name.as_ref()).cloned(),
         queued,
-        reported,
-        ..Decision::new(Body::Reserved(reserved), touched)
-    })
+        reported, ..EventDetails::of_cost(cost) }))
 }
 
 /// Each line of a new hold or a spend needs a quota, and no lock.

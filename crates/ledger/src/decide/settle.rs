@@ -17,6 +17,7 @@ use super::lines::{Found, check_governed, event_line, find_lines};
 use super::pool::{job, queue};
 use super::reserve::{expiry, quota_of};
 use super::{Context, Decided, actual, lease, legacy, quota_name, refund, reported, unchanged};
+use crate::event::EventDetails;
 use crate::command::{Commit, HoldAmount, Settlement};
 use crate::event::{EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
 use crate::hold::{HoldFlags, RunTime};
@@ -61,16 +62,16 @@ impl Part {
     }
 }
 
-pub(crate) fn settle(cx: Context<'_>, id: HoldId, settlement: Settlement<'_>) -> Decided {
+pub(crate) fn settle(cx: Context<'_>, id: HoldId, settlement: &Settlement) -> Decided {
     reported::check_settlement(cx.state, id, settlement)?;
     match settlement {
-        Settlement::Commit { commit: command, close } => commit(cx, id, command, close),
+        Settlement::Commit(command) => commit(cx, id, command),
         Settlement::Actual(command) => actual::commit(cx, id, command),
         Settlement::Release(lines) => release(cx, id, lines),
-        Settlement::Renew { ttl_ms } => renew(cx, id, ttl_ms),
+        Settlement::Renew { ttl_ms } => renew(cx, id, *ttl_ms),
         Settlement::Resize(lines) => resize(cx, id, lines),
         Settlement::StartCost => start_cost(cx, id),
-        Settlement::Update(change) => job::update(cx, id, change),
+        Settlement::Update(change) => job::update(cx, id, *change),
         Settlement::Report(command) => lease::report(cx, id, command),
     }
 }
@@ -124,12 +125,12 @@ fn commit_and_close(cx: Context<'_>, hold: &PackedHold, mut parts: Vec<Part>) ->
         overruns: admitted.overruns,
     };
     let body = Body::Consumed(Box::new(spend));
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    Ok(Decision::new(body, admitted.touched).with(EventDetails::of_cost(admitted.cost)))
 }
 
-fn commit(cx: Context<'_>, id: HoldId, command: &Commit, close: bool) -> Decided {
+fn commit(cx: Context<'_>, id: HoldId, command: &Commit) -> Decided {
     let (hold, mut parts) = committed(cx, id, command)?;
-    if close || parts.iter().all(|part| part.held + part.used == 0) {
+    if command.close || parts.iter().all(|part| part.held + part.used == 0) {
         return commit_and_close(cx, hold, parts);
     }
     let admitted = check_growth(cx, hold, &parts, Spent::Stays)?;
@@ -141,7 +142,7 @@ fn commit(cx: Context<'_>, id: HoldId, command: &Commit, close: bool) -> Decided
         all.clone().all(|(before, after)| *after == Part { held: 0, used: before.used + before.held });
     let after = if plain { None } else { Some(hold_after(cx.state, hold, &parts)) };
     let body = Body::Committed { hold: hold.id, origin: hold.origin(), after, overruns: admitted.overruns };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    Ok(Decision::new(body, admitted.touched).with(EventDetails::of_cost(admitted.cost)))
 }
 
 fn release(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
@@ -161,7 +162,7 @@ fn release(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
     let admitted = check_growth(cx, hold, &parts, Spent::Released)?;
     let after = Some(hold_after(cx.state, hold, &parts)).filter(|after| !after.lines.is_empty());
     let body = Body::Released { hold: hold.id, origin: hold.origin(), after };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    Ok(Decision::new(body, admitted.touched).with(EventDetails::of_cost(admitted.cost)))
 }
 
 /// A hold that is still held, and the accounts of its paths.
@@ -213,7 +214,7 @@ pub(super) fn renew_until(
         admit(RunCost::Kept, true)?
     };
     let body = Body::Renewed { hold: hold.id, origin: hold.origin(), expires_at };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    Ok(Decision::new(body, admitted.touched).with(EventDetails::of_cost(admitted.cost)))
 }
 
 /// The work runs already, so no budget and no lock refuses it.
@@ -226,7 +227,7 @@ fn start_cost(cx: Context<'_>, id: HoldId) -> Decided {
     let step = &mut Step { new_flags, ..Step::keeping(cx.state, hold) };
     let admitted = admission::admit(cx, step, Admission::unchecked(Metering::taking(cx.now)))?;
     let body = Body::CostStarted { hold: id, origin: hold.origin() };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    Ok(Decision::new(body, admitted.touched).with(EventDetails::of_cost(admitted.cost)))
 }
 
 fn resize(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
@@ -261,11 +262,7 @@ fn resize(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
     } else {
         Body::Resized { hold: hold.id, origin: hold.origin(), after, overruns: admitted.overruns }
     };
-    Ok(Decision {
-        cost: admitted.cost,
-        refunded: refund::refunded(reversal, None),
-        ..Decision::new(body, admitted.touched)
-    })
+    Ok(Decision::new(body, admitted.touched).with(EventDetails { refunded: refund::refunded(reversal, None), ..EventDetails::of_cost(admitted.cost) }))
 }
 
 /// What is held goes back, since its time is up.
@@ -289,7 +286,9 @@ fn expire_to(cx: Context<'_>, id: HoldId, used: fn(&HoldLine) -> i128) -> Decide
     let body = Body::Expired { hold: id, origin: hold.origin(), after };
     let spent_at =
         Metering::expired(cx.state, cx.now, hold).spent_at.filter(|_| cx.state.has(rules::DATED_EXPIRIES));
-    Ok(Decision { cost: admitted.cost, spent_at, ..Decision::new(body, admitted.touched) })
+    let mut details = EventDetails::of_cost(admitted.cost);
+    details.date_itemized_charge(spent_at);
+    Ok(Decision::new(body, admitted.touched).with(details))
 }
 
 /// A hold of which something is left at this time, and what its lines are. What is held of it is dead when its

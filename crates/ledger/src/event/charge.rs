@@ -12,13 +12,12 @@ use crate::value::Sum;
 
 impl Event {
     /// The money in its answer. `plain_id` names a spend that is its own receipt, and is `None` before version 15.
-    #[doc(hidden)]
     pub fn charging(&self, plain_id: impl Fn() -> Option<ChargeId>) -> Charging {
-        let body = self.body.plain();
+        let body = &self.body;
         let is_spend =
             matches!(body, Body::Consumed(_) | Body::Committed { .. } | Body::LeaseReported { .. });
         let root = self.touched.iter().find(|touched| touched.name.as_str() == COST);
-        let charge_id = match (self.body.itemization().and_then(|it| it.receipt.as_ref()), body) {
+        let charge_id = match (&self.details.receipt, body) {
             (Some(receipt), _) => Some(receipt.id),
             (None, Body::Consumed(spend)) if !spend.lines.is_empty() => plain_id(),
             _ => None,
@@ -26,32 +25,32 @@ impl Event {
         let cost = if is_spend {
             root.map(|root| root.used_change.normalize()).filter(|change| !change.is_zero())
         } else {
-            self.flat().reported.map(|_| root.map(|root| root.held_change.normalize()).unwrap_or_default())
+            self.details.reported.as_ref().map(|_| root.map(|root| root.held_change.normalize()).unwrap_or_default())
         };
         Charging { cost, charge_id, returned: self.returned().filter(|_| plain_id().is_some()) }
     }
 
     fn returned(&self) -> Option<Box<Returned>> {
-        let (flat, payments) = (self.flat(), self.body.itemization().map_or(&[][..], |it| &it.payments));
+        let details = &*self.details;
         let mut lines = BTreeMap::<Place, Sum>::new();
         let mut add = |place, amount: Sum| *lines.entry(place).or_default() += amount;
-        if let Body::Refunded { spend, .. } = flat.body {
+        if let Body::Refunded { spend, .. } = &self.body {
             spend.lines.iter().for_each(|line| add((line.scope, line.resource), line.used.into()));
-            flat.cost
+            details.cost
                 .iter()
                 .flat_map(|cost| &cost.charges)
                 .for_each(|it| add((it.key.scope, it.key.budget), (-it.amount).into()));
         } else {
-            for part in &flat.refunded?.lines {
+            for part in &details.refunded.as_ref()?.lines {
                 let cost = self.touched.iter().find(|touched| touched.name.as_str() == COST);
                 add(part.place(), part.size.quantity);
                 cost.into_iter().for_each(|cost| add((part.scope, cost.resource), part.size.cost));
             }
         }
         // A spend without a receipt does not know its credit by name.
-        let unnamed = payments
+        let unnamed = details.payments
             .iter()
-            .filter(|it| flat.refunded.is_none() && it.amount.is_sign_negative())
+            .filter(|it| details.refunded.is_none() && it.amount.is_sign_negative())
             .map(|it| Repayment {
                 place: (it.scope, it.resource),
                 payer: Payer::Credit("".into()),
@@ -71,7 +70,7 @@ impl Event {
                 .filter(|(_, sum)| !sum.is_zero())
                 .filter_map(|(at, sum)| Some((name(at)?, sum)))
                 .collect(),
-            repayments: flat
+            repayments: details
                 .refunded
                 .iter()
                 .flat_map(|it| it.repayments.clone())
@@ -82,12 +81,11 @@ impl Event {
     }
 
     /// Its charge, which has this id. A spend without cost, windows or credits is its own receipt.
-    #[doc(hidden)]
     pub fn charge(&self, id: ChargeId) -> Option<RecordedCharge> {
-        let (flat, mut receipt) = (self.flat(), self.body.itemization().and_then(|it| it.receipt.clone()));
+        let (details, mut receipt) = (&*self.details, self.details.receipt.clone());
         let mut tags =
-            Tags { labels: flat.cost.map(|cost| cost.labels.clone()).unwrap_or_default(), ..Tags::default() };
-        let origin = match flat.body {
+            Tags { labels: details.cost.as_ref().map(|cost| cost.labels.clone()).unwrap_or_default(), ..Tags::default() };
+        let origin = match &self.body {
             Body::Consumed(spend) => {
                 tags.labels = spend.labels.clone();
                 let lines = spend.lines.iter().map(|line| {
@@ -119,6 +117,6 @@ impl Event {
             (tags.job, tags.consumer) = (origin.job.clone(), origin.consumer.clone());
         }
         let receipt = receipt.filter(|receipt| !receipt.lines.is_empty())?;
-        Some(RecordedCharge { receipt, hold: flat.hold(), tags: Arc::new(tags) })
+        Some(RecordedCharge { receipt, hold: self.hold(), tags: Arc::new(tags) })
     }
 }

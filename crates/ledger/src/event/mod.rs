@@ -3,7 +3,7 @@
 
 mod automation;
 mod charge;
-mod decision;
+mod details;
 mod increase;
 mod queue;
 mod verdict;
@@ -15,7 +15,7 @@ use rust_decimal::Decimal;
 
 use crate::command::{AccessChange, AuditedOperation};
 use crate::hold::{BookingId, Origin, Tags};
-use crate::money::{Costing, CreditTerms, Enrollment, PriceKey, PriceStep, Statement};
+use crate::money::{Accounting, CreditTerms, Enrollment, PriceKey, PriceStep, Statement};
 use crate::outcome::Blocking;
 use crate::pool::BookingEnd;
 use crate::retry::{Key, KeyFingerprint};
@@ -27,8 +27,7 @@ use crate::{
     RequestId, Resource, ResourceId, Revision, ScopeId,
 };
 
-pub use self::decision::*;
-pub use self::{automation::*, increase::*, queue::*};
+pub use self::{automation::*, details::*, increase::*, queue::*};
 
 /// One decision.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -45,6 +44,82 @@ pub struct Event {
     pub body: Body,
     /// Every (scope, resource) it changed, with the counters after it, from the root down.
     pub touched: Vec<Touched>,
+    pub details: BoxedDetails,
+}
+
+/// The result of a rule: an event that has no place in the log yet.
+pub(crate) struct Decision {
+    pub(crate) body: Body,
+    pub(crate) touched: Vec<Touched>,
+    pub(crate) details: BoxedDetails,
+}
+
+impl Decision {
+    #[inline]
+    pub(crate) fn new(body: Body, touched: Vec<Touched>) -> Self {
+        Self { body, touched, details: BoxedDetails::default() }
+    }
+
+    /// A decision that touches no counters.
+    pub(crate) fn plain(body: Body) -> Self {
+        Self::new(body, Vec::new())
+    }
+
+    #[inline]
+    pub(crate) fn with(self, details: EventDetails) -> Self {
+        Self { details: details.into(), ..self }
+    }
+
+    pub(crate) fn edited(mut self, edit: impl FnOnce(&mut EventDetails)) -> Self {
+        self.details.edit(edit);
+        self
+    }
+
+    #[inline]
+    pub(crate) fn into_event(self, revision: Revision, time: LogTime, cause: Cause, part: Option<Part>) -> Event {
+        let Self { body, touched, details } = self;
+        Event { revision, time, cause, part, body, touched, details }
+    }
+}
+
+impl Event {
+    /// The hold that it makes or changes.
+    pub fn hold(&self) -> Option<HoldId> {
+        match &self.body {
+            Body::Reserved(reserved) => Some(reserved.hold),
+            Body::Consumed(spend) => spend.hold,
+            Body::Committed { hold, .. }
+            | Body::Released { hold, .. }
+            | Body::Expired { hold, .. }
+            | Body::Renewed { hold, .. }
+            | Body::CostStarted { hold, .. }
+            | Body::Resized { hold, .. }
+            | Body::LeaseReported { hold, .. }
+            | Body::Accrued { hold, .. } => Some(*hold),
+            _ => None,
+        }
+    }
+
+    pub(crate) fn overruns(&self) -> &[Overrun] {
+        match &self.body {
+            Body::Reserved(reserved) => &reserved.overruns,
+            Body::Consumed(spend) => &spend.overruns,
+            Body::Committed { overruns, .. } | Body::Resized { overruns, .. } => overruns,
+            _ => &[],
+        }
+    }
+
+    /// Payers are known only once the event is folded.
+    pub(crate) fn add_accounting(&mut self, Accounting { payments, receipt, repayments, .. }: Accounting) {
+        if !payments.is_empty() || receipt.is_some() || !repayments.is_empty() {
+            self.details.edit(|details| {
+                (details.payments, details.receipt) = (payments, receipt);
+                if let Some(refunded) = &mut details.refunded {
+                    refunded.repayments = repayments;
+                }
+            });
+        }
+    }
 }
 
 /// Who or what an event is an answer to.
@@ -540,72 +615,27 @@ pub enum Body {
     AccessChanged(Box<AccessChange>),
     /// Of rules, autoscaling and alerts.
     Automation(Box<AutomationEvent>),
-    /// Another body, with what prices and bookings add to it.
-    Annotated(Box<Annotated>),
-    /// Only as the body of an [`Annotated`]; [`Body::plain`] unwraps both.
-    #[doc(hidden)]
-    Itemized(Box<(Body, Itemization)>),
     /// A credit was added, started, changed, expired or voided.
-    #[doc(hidden)]
     Credit(Box<CreditEvent>),
     /// Of customers and their statements.
-    #[doc(hidden)]
     Invoice(Box<InvoiceEvent>),
     /// A request for more quota was made or closed, or its raise ended.
-    #[doc(hidden)]
     Increase(Box<IncreaseEvent>),
     /// A price for labels was set, or the requirement of a price.
-    #[doc(hidden)]
     PriceListed(Box<PriceListed>),
     /// Of a waiter or a victim.
-    #[doc(hidden)]
     Queue(Box<QueueEvent>),
     /// The queue of a tree has work left for later, or no more.
-    #[doc(hidden)]
     QueueScanned(Box<QueueScanned>),
     /// The first window of a booking ends later. The renewals of its holds follow as further parts.
-    #[doc(hidden)]
     BookingExtended { id: BookingId, lines: Vec<EventLine>, window: Window, previous_end: LogTime },
     /// A lease goes on after a report. Its close is a `Consumed`, and so is its forfeit, which no request causes.
-    #[doc(hidden)]
     LeaseReported { hold: HoldId, origin: Origin, after: HoldAfter, overruns: Vec<Overrun> },
 }
 
-/// A body with what prices and bookings add to it: at least one of these.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Annotated {
-    /// Never annotated itself. Read it through [`Body::plain`].
-    pub body: Body,
-    /// What it cost.
-    pub cost: Option<Costing>,
-    /// The booking that a new hold draws on.
-    pub booking: Option<BookingId>,
-    /// The bookings that a forced change of a limit breaks.
-    pub broken: Vec<BookingId>,
-}
 
-impl Annotated {
-    /// The body alone when there is nothing to add.
-    #[inline]
-    #[doc(hidden)]
-    pub fn into_body(self) -> Body {
-        let is_plain = self.cost.is_none() && self.booking.is_none() && self.broken.is_empty();
-        if is_plain { self.body } else { Body::Annotated(Box::new(self)) }
-    }
-}
 
 impl Body {
-    /// Without what prices and bookings add.
-    #[inline]
-    pub fn plain(&self) -> &Self {
-        match self {
-            Self::Annotated(annotated) => match &annotated.body {
-                Self::Itemized(itemized) => &itemized.0,
-                body => body,
-            },
-            body => body,
-        }
-    }
 
     /// Whether it is one of the frequent events, which change only counters and a hold.
     #[inline]
@@ -766,7 +796,6 @@ pub struct PriceListed {
 
 /// The request that an event answers, when that has an idempotency key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct KeyedCause {
     /// The request.
     pub id: RequestId,
@@ -780,18 +809,6 @@ pub struct KeyedCause {
     pub key_fingerprint: KeyFingerprint,
 }
 
-impl KeyedCause {
-    #[doc(hidden)]
-    pub fn from_fields(
-        id: RequestId,
-        fingerprint: Fingerprint,
-        actor: Arc<str>,
-        key: Key,
-        key_fingerprint: KeyFingerprint,
-    ) -> Self {
-        Self { id, fingerprint, actor, key, key_fingerprint }
-    }
-}
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InvoiceEvent {

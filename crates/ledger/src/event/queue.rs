@@ -1,10 +1,8 @@
 //! The events of waiters and victims.
 
-use std::sync::Arc;
-
 use super::EventLine;
-use crate::hold::{HoldFlags, JobTerms, Origin};
-use crate::pool::{Earmark, NoticeCause, Progress, Scheduling, WaitTerms};
+use crate::hold::{Origin};
+use crate::pool::{Earmark, NoticeCause, Progress, WaitTerms};
 use crate::{HoldId, LogTime, Path, Rejection, ScopeId};
 
 /// An event of a waiter or a victim. A grant is a `Reserved`, and the end of a notice an `Expired`.
@@ -52,14 +50,3 @@ pub struct QueueScanned {
     pub progress: Progress,
 }
 
-/// The additions to a `Reserved` that is preemptible, has flags, job terms or a name, or has waited. A `Renewed` can
-/// have job terms too.
-#[derive(Debug, Clone, PartialEq, Eq, Default)]
-pub struct Scheduled {
-    pub scheduling: Scheduling,
-    pub flags: HoldFlags,
-    pub job: JobTerms,
-    pub name: Option<Arc<str>>,
-    /// The time and the actor of a queued request.
-    pub queued: Option<(LogTime, Arc<str>)>,
-}

@@ -2,32 +2,26 @@
 
 use std::num::NonZeroU64;
 
-use super::{Body, Event, FlatEvent, InvoiceEvent, OverrunReason, QueueChange, Reserved};
+use super::{Body, Event, InvoiceEvent, OverrunReason, QueueChange, Reserved};
 use crate::outcome::{Blocking, Details, Verdict};
 use crate::tree::IncreaseState;
 use crate::{Grant, Granted, HoldId, HoldState};
 
 impl Event {
-    /// What the client is told of this event: it follows from the event alone. Of several events
-    /// of one request, each says its part.
-    pub fn verdict(&self) -> Verdict {
-        self.flat().verdict()
-    }
-
     /// The state that a hold was closed in by this event.
     pub fn closed(&self) -> Option<(HoldId, HoldState)> {
-        match self.body.plain() {
+        match &self.body {
             Body::Consumed(spend) => Some((spend.hold?, HoldState::Committed)),
             Body::Released { hold, after: None, .. } => Some((*hold, HoldState::Released)),
             Body::Expired { hold, after: None, .. } => Some((*hold, HoldState::Expired)),
             _ => None,
         }
     }
-}
 
-impl FlatEvent<'_> {
-    pub(crate) fn verdict(&self) -> Verdict {
-        let what = match self.body {
+    /// What the client is told of this event: it follows from the event alone. Of several events
+    /// of one request, each says its part.
+    pub fn verdict(&self) -> Verdict {
+        let what = match &self.body {
             Body::BookingCreated { id, .. } => Granted::Booking(*id),
             Body::Queue(queue) => match &queue.change {
                 QueueChange::Queued(terms) => Granted::Waiting { hold: queue.hold, deadline: terms.deadline },
@@ -42,12 +36,11 @@ impl FlatEvent<'_> {
                 state => Granted::Increase(event.increase.id, state),
             },
             Body::QuotaReset { version, .. } => Granted::Version(*version),
-            Body::Annotated(_) | Body::Itemized(_) => unreachable!("it is never annotated twice"),
-            Body::Reserved(Reserved { hold, expires_at, .. }) if self.flags.lease => {
+            Body::Reserved(Reserved { hold, expires_at, .. }) if self.details.flags.lease => {
                 self.lease(*hold, *expires_at)
             }
             &Body::Reserved(Reserved { hold, expires_at, .. })
-                if let Some(job) = self.job.filter(|job| job.alternative > 0) =>
+                if let Some(job) = self.details.job.filter(|job| job.alternative > 0) =>
             {
                 Granted::Alternative { hold, expires_at, position: job.alternative }
             }
@@ -110,7 +103,7 @@ impl FlatEvent<'_> {
             | Body::TimeRefused { .. } => Granted::Done,
             Body::Rejected { rejection, .. } => return Err(rejection.clone()),
         };
-        Ok(match self.details() {
+        Ok(match self.grant_details() {
             Some(details) => Grant::new(what, details),
             None => Grant::plain(what),
         })
@@ -123,12 +116,12 @@ impl FlatEvent<'_> {
     }
 
     /// What most events have nothing of to tell.
-    fn details(&self) -> Option<Details> {
-        if !self.broken.is_empty() {
-            let parts = self.broken.iter().map(|id| Grant::plain(Granted::Booking(*id))).collect();
+    fn grant_details(&self) -> Option<Details> {
+        if !self.details.broken.is_empty() {
+            let parts = self.details.broken.iter().map(|id| Grant::plain(Granted::Booking(*id))).collect();
             return Some(Details { parts, ..Details::default() });
         }
-        let (overruns, granted) = match self.body {
+        let (overruns, granted) = match &self.body {
             Body::Consumed(spend) => (&spend.overruns, None),
             Body::PriceSet { zero_limits, .. } => {
                 let warnings = zero_limits.iter().cloned().map(Blocking::zero_limit).collect();

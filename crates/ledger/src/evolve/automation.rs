@@ -12,7 +12,7 @@ use crate::event::{AutomationEvent, LimitScaled, QueueChange, RuleApplied, ScanA
 use crate::state::{Row, RowKey};
 use crate::tree::{Autoscale, Exceptions};
 use crate::value::{DAY_MS, HOUR_MS};
-use crate::{Body, Cause, FlatEvent, Path, Place, Policy, ResourceId, ScopeId, State};
+use crate::{Body, Cause, Event, Path, Place, Policy, ResourceId, ScopeId, State};
 
 impl State {
     /// Folds one of their own events.
@@ -91,18 +91,18 @@ impl State {
 
     /// Takes note of any event, once its accounts are counted.
     #[inline]
-    pub(crate) fn note_for_automation(&mut self, event: &FlatEvent<'_>) {
+    pub(crate) fn note_for_automation(&mut self, event: &Event) {
         if self.automation.is_active()
-            || matches!(event.body, Body::QuotaSet { policy, .. } if policy.autoscale().is_some())
+            || matches!(&event.body, Body::QuotaSet { policy, .. } if policy.autoscale().is_some())
         {
             self.note_body(event);
             self.note_accounts(event);
         }
     }
 
-    fn note_accounts(&mut self, event: &FlatEvent<'_>) {
+    fn note_accounts(&mut self, event: &Event) {
         let is_watched = !self.automation.alerts.is_empty() || self.automation.has_conditions();
-        for touched in event.touched {
+        for touched in &event.touched {
             let quota = (touched.scope, touched.resource);
             if let Some(&scaler) = self.scaler(quota) {
                 self.assess(quota, scaler);
@@ -112,7 +112,7 @@ impl State {
             }
         }
         // A hold that begins to accrue touches no budget yet.
-        if is_watched && let Some(cost) = event.cost {
+        if is_watched && let Some(cost) = event.details.cost.as_ref() {
             let billing = cost.billing.iter().filter(|billing| !billing.prepaid);
             let budgets = billing
                 .flat_map(|billing| &billing.lines)
@@ -121,12 +121,12 @@ impl State {
         }
     }
 
-    fn note_body(&mut self, event: &FlatEvent<'_>) {
-        let by_hand = !matches!(event.cause, Cause::Time);
-        match event.body {
+    fn note_body(&mut self, event: &Event) {
+        let by_hand = !matches!(&event.cause, Cause::Time);
+        match &event.body {
             Body::QuotaSet { scope, resource, policy, previous, scheduled, .. } => {
                 let by_hand = by_hand || scheduled.is_some();
-                if by_hand && event.exceptions.is_none() {
+                if by_hand && event.details.exceptions.is_none() {
                     self.set_source(*scope, *resource, Source::Manual);
                 }
                 let moved = previous.as_ref().is_some_and(|previous| previous.limit != policy.limit);

@@ -17,7 +17,7 @@ use crate::outcome::Payer;
 use crate::state::{Row, RowKey};
 use crate::tree::Metering;
 use crate::value::{Sum, rules};
-use crate::{Body, FlatEvent, HoldId, Labels, LogTime, Place, State};
+use crate::{Body, Event, HoldId, Labels, LogTime, Place, State};
 
 /// No price selects by it under a reported cost, and a statement still names it.
 const MODEL: &str = "model";
@@ -42,7 +42,7 @@ impl State {
     /// After the counters: finds the payers of an event, and records its spends.
     pub(super) fn account_for(
         &mut self,
-        event: &FlatEvent<'_>,
+        event: &Event,
         spends: Option<Box<Spends>>,
         mut funded: Vec<Funded>,
         settled: &Settled,
@@ -61,7 +61,7 @@ impl State {
             self.burn_credits(event, before, settled, metering, &mut accounting);
         }
         if let Some(spends) = receipted {
-            self.repay_allowances(event.returned(), &mut accounting);
+            self.repay_allowances(event.details.returned(), &mut accounting);
             let is_claimed =
                 event.hold().is_some_and(|id| self.live_hold(id).is_some() && !self.hold_flags(id).lease);
             self.file_receipt(event, &mut accounting, is_claimed, metering.at);
@@ -74,7 +74,7 @@ impl State {
     }
 
     /// Before the counters: takes the parts of a refund out of their windows, lots, claims and statements.
-    pub(super) fn take_back(&mut self, event: &FlatEvent<'_>, refunded: &Refunded) {
+    pub(super) fn take_back(&mut self, event: &Event, refunded: &Refunded) {
         let (now, corrected) = (event.time, event.hold());
         let is_named = refunded.charge.is_some() || corrected.is_some();
         for part in &refunded.lines {
@@ -131,12 +131,12 @@ impl State {
     /// After the counters: the receipt of an event, with the allowance as its only payer.
     fn draft_receipt(
         &mut self,
-        event: &FlatEvent<'_>,
+        event: &Event,
         spends: &Spends,
         metering: Metering,
     ) -> Option<Receipt> {
         let counted_at = metering.spent_at.unwrap_or(event.time);
-        let date = event.spent_at.unwrap_or(counted_at);
+        let date = event.details.spent_at.unwrap_or(counted_at);
         let mut sizes = BTreeMap::<Place, Size>::new();
         let direct = spends.lines.iter().map(|(place, units)| (*place, place.1, *units));
         let charged = spends.charges.iter().map(|(key, units)| {
@@ -148,7 +148,7 @@ impl State {
         }
         let mut lines = Vec::with_capacity(sizes.len());
         for (place @ (scope, resource), size) in sizes {
-            let items = event.items.iter().filter(|it| (it.key.scope, it.key.priced) == place);
+            let items = event.details.items.iter().filter(|it| (it.key.scope, it.key.priced) == place);
             let items = items.filter(|item| item.cost > Decimal::ZERO && self.is_cost(item.key.budget));
             let is_billed =
                 self.money.customer_of(&self.tree, scope).is_some_and(|(_, it)| it.since <= counted_at);
@@ -158,7 +158,7 @@ impl State {
                 billed: self
                     .money
                     .billed_at(&self.tree, scope, date)
-                    .filter(|_| is_billed && (!size.cost.is_zero() || event.reported.is_some()))
+                    .filter(|_| is_billed && (!size.cost.is_zero() || event.details.reported.is_some()))
                     .map(|it| it.0),
                 ..ChargeLine::plain(place, size, event.revision, date)
             };
@@ -173,7 +173,7 @@ impl State {
                 for posting in line.postings.iter_mut().filter(|_| !size.cost.is_zero()) {
                     posting.is_billed = self.is_within(posting.place.0, billed.customer);
                 }
-                if event.reported.is_some() || self.is_cost(resource) && self.has_markup(scope, date) {
+                if event.details.reported.is_some() || self.is_cost(resource) && self.has_markup(scope, date) {
                     let all = self.labels_of(event);
                     let mut model = Vec::from_iter(all.get(MODEL).map(|value| (MODEL, value)));
                     line.labels =
@@ -193,18 +193,18 @@ impl State {
                 && self.lots_at(line.place()).is_empty()
                 && self.lots_of(line.place()).next().is_none()
         };
-        let is_bare = event.cost.is_none()
-            && event.basis == Basis::Measured
-            && event.spent_at.is_none()
-            && event.reported.is_none()
+        let is_bare = event.details.cost.is_none()
+            && event.details.basis == Basis::Measured
+            && event.details.spent_at.is_none()
+            && event.details.reported.is_none()
             && lines.iter().all(is_plain);
         let (id, since) =
             (self.charge_id(event.revision), spends.accrued_since.map_or(date, |since| since.min(date)));
-        (!is_bare && !lines.is_empty()).then_some(Receipt { id, since, basis: event.basis, lines })
+        (!is_bare && !lines.is_empty()).then_some(Receipt { id, since, basis: event.details.basis, lines })
     }
 
-    fn labels_of(&self, event: &FlatEvent<'_>) -> Labels {
-        match (event.body, event.cost) {
+    fn labels_of(&self, event: &Event) -> Labels {
+        match (&event.body, event.details.cost.as_ref()) {
             (Body::Consumed(spend) | Body::Refunded { spend, .. }, _) => spend.labels.clone(),
             (_, Some(cost)) => cost.labels.clone(),
             _ => event.hold().and_then(|id| Some(self.live_hold(id)?.labels())).unwrap_or_default(),
@@ -244,7 +244,7 @@ impl State {
     /// Once credits have paid: adds the receipt to debts, statements and lots.
     fn file_receipt(
         &mut self,
-        event: &FlatEvent<'_>,
+        event: &Event,
         accounting: &mut Accounting,
         is_claimed: bool,
         at: LogTime,

@@ -12,7 +12,7 @@ use crate::state::{Due, Position, RowKey};
 use crate::tree::{CreditMeter, Metering};
 use crate::value::MAX_TOTAL;
 use crate::{
-    Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, ScopeId, State, rules,
+    Amount, Body, Event, HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, ScopeId, State, rules,
 };
 
 impl Credit {
@@ -79,14 +79,14 @@ pub(crate) struct Funded {
 impl State {
     /// Before the event is folded.
     #[inline]
-    pub(crate) fn funded_by(&self, event: &FlatEvent<'_>, at: LogTime) -> Vec<Funded> {
-        let is_credit = matches!(event.body, Body::Credit(_));
+    pub(crate) fn funded_by(&self, event: &Event, at: LogTime) -> Vec<Funded> {
+        let is_credit = matches!(&event.body, Body::Credit(_));
         // Forced overage is debt even before the first credit.
         let is_owing = |it: &Touched| {
             self.resource(it.resource).kind == ResourceKind::Budget && self.may_owe((it.scope, it.resource))
         };
         let moves_debt = self.has(rules::RECEIPTS)
-            && (event.refunded.is_some()
+            && (event.details.refunded.is_some()
                 || !event.overruns().is_empty()
                 || event.hold().is_some() && event.touched.iter().any(is_owing));
         if self.money.wallets().len() == 0 && !is_credit && !moves_debt {
@@ -95,7 +95,7 @@ impl State {
         let places = event.touched.iter().map(|touched| (touched.scope, touched.resource));
         let funded = places.filter(|place| is_credit || moves_debt || self.money.has_wallet(*place));
         let has_reported_cost = self.has(rules::PACKS_BEFORE_MARKUPS)
-            && (event.reported.is_some()
+            && (event.details.reported.is_some()
                 || event.hold().is_some_and(|id| self.money.markups().contains_key(&id)));
         let before = |place: Place| {
             let position = self.position(place, at);
@@ -140,7 +140,7 @@ impl State {
     /// After the counters.
     pub(crate) fn burn_credits(
         &mut self,
-        event: &FlatEvent<'_>,
+        event: &Event,
         Funded { place, used, held, owed, is_reported }: Funded,
         settled: &Settled,
         Metering { at, used_at, .. }: Metering,
@@ -149,7 +149,7 @@ impl State {
         if !self.may_owe(place) {
             return;
         }
-        let (body, hold, position) = (event.body, event.hold(), self.position(place, at));
+        let (body, hold, position) = (&event.body, event.hold(), self.position(place, at));
         let (is_funded, has_receipts) = (self.money.has_wallet(place), self.has(rules::RECEIPTS));
         let freed = held - self.held_units(place) + settled.get(&place).unwrap_or(&0);
         let is_enforced = self.quota_at(place).is_some_and(Quota::is_enforced);
@@ -157,7 +157,7 @@ impl State {
 
         // Moves, resets and new periods change the use too, and spend nothing.
         let spends = hold.is_some() || matches!(body, Body::Consumed(_) | Body::Refunded { .. });
-        let (mut spent, mut total_change) = burn.lowered_by(event.returned(), at);
+        let (mut spent, mut total_change) = burn.lowered_by(event.details.returned(), at);
         if let Some(touched) = event.touched.iter().find(|it| spends && (it.scope, it.resource) == place) {
             spent += position.used - used;
             total_change += burn.state.tree.units_of(place.1, touched.used_change);
@@ -178,7 +178,7 @@ impl State {
             burn.debts.reconcile(burn.sum(owed - unspent));
             burn.position.meter.debt -= unspent;
             burn.end_debt(&[]);
-            burn.repay(event.returned(), spent.max(0), accounting);
+            burn.repay(event.details.returned(), spent.max(0), accounting);
             burn.position.meter.debt += if is_funded { 0 } else { unspent };
             let unreceipted = burn.debts.find(0).map(|debt| debt.owed).unwrap_or_default();
             burn.unreceipted = burn.units(unreceipted) - burn.position.meter.arrears;
@@ -304,7 +304,7 @@ impl State {
     }
 
     /// Before a credit is added outside a customer: its kind will depend on its issuer, if it comes into one.
-    pub(super) fn note_issuer(&mut self, event: &FlatEvent<'_>, credit: &CreditEvent) {
+    pub(super) fn note_issuer(&mut self, event: &Event, credit: &CreditEvent) {
         let is_unclassed = credit.change == CreditChange::Added && credit.terms.kind == CreditKind::Plain;
         let Some((.., signed)) =
             event.cause.request().filter(|_| is_unclassed && self.has(rules::PAYER_RIGHTS))

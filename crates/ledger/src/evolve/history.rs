@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 use crate::event::Touched;
 use crate::pool::{HISTORY_DECIMALS, History, LaneHistory, NoticeCause, PoolKey, PoolRow, rescaled};
 use crate::state::{Row, RowKey};
-use crate::{Body, FlatEvent, HoldId, Place, ResourceKind, ScopeId, State};
+use crate::{Body, Event, HoldId, Place, ResourceKind, ScopeId, State};
 
 /// The deleted scopes that a tree remembers: those that borrowed the most.
 const MAX_RETIRED: usize = 256;
@@ -24,7 +24,7 @@ impl State {
     }
 
     /// The capacities that an event touches, with their growth at the scale of histories.
-    pub(super) fn growths<'a>(&'a self, event: &'a FlatEvent<'_>) -> impl Iterator<Item = (Place, i128)> {
+    pub(super) fn growths<'a>(&'a self, event: &'a Event) -> impl Iterator<Item = (Place, i128)> {
         let is_counted = |it: &&Touched| {
             self.resource(it.resource).kind == ResourceKind::Capacity && self.find_scope(it.scope).is_some()
         };
@@ -36,11 +36,11 @@ impl State {
     }
 
     /// After the counters of an event are folded.
-    pub(super) fn note_borrowing(&mut self, event: &FlatEvent<'_>) {
+    pub(super) fn note_borrowing(&mut self, event: &Event) {
         let growths: Vec<_> = self.growths(event).collect();
         let Some(root) = growths.first().map(|(place, _)| self.root_of(place.0)) else { return };
         let is_new =
-            event.scheduling.preemptible || self.pool.resources_at(root).any(|top| self.is_pooled(top));
+            event.details.scheduling.preemptible || self.pool.resources_at(root).any(|top| self.is_pooled(top));
         if !is_new && self.pool.history(root).is_none() {
             return;
         }
@@ -51,7 +51,7 @@ impl State {
                 *sum = sum.saturating_add(growth);
             }
         }
-        let admitted = if matches!(event.body, Body::Reserved(_)) { event.revision } else { 0 };
+        let admitted = if matches!(&event.body, Body::Reserved(_)) { event.revision } else { 0 };
         for (place @ (id, resource), growth) in growths {
             let own =
                 event.hold().map_or(0, |_| growth.saturating_sub(below.get(&place).copied().unwrap_or(0)));
@@ -74,7 +74,7 @@ impl State {
 
     /// Before a hold shrinks or ends. A voluntary release ends every backoff in its tree.
     #[inline]
-    pub(super) fn note_release(&mut self, event: &FlatEvent<'_>, id: HoldId) {
+    pub(super) fn note_release(&mut self, event: &Event, id: HoldId) {
         if !self.pool.is_active() {
             return;
         }

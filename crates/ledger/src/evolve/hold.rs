@@ -9,12 +9,12 @@ use crate::hold::{Closing, HoldLines, HoldName, JobTerms, Unsettled};
 use crate::money::{BookKey, BookRow};
 use crate::pool::{PoolKey, PoolRow};
 use crate::state::{Row, RowKey};
-use crate::{FlatEvent, Hold, HoldId, HoldLine, HoldState, PackedHold, ResourceKind, ScopeId, State, rules};
+use crate::{Event, Hold, HoldId, HoldLine, HoldState, PackedHold, ResourceKind, ScopeId, State, rules};
 
 impl State {
-    pub(super) fn reserve(&mut self, event: &FlatEvent<'_>, reserved: &Reserved) {
-        let actor = match event.queued_by {
-            Some(actor) => actor.clone(),
+    pub(super) fn reserve(&mut self, event: &Event, reserved: &Reserved) {
+        let actor = match &event.details.queued {
+            Some((_, actor)) => actor.clone(),
             None => self.plain_actor(event.cause.request().expect("time grants only waiters").2),
         };
         self.note_meterer(event, reserved);
@@ -29,11 +29,11 @@ impl State {
             actor,
             tags: reserved.tags.clone(),
         });
-        if let Some(reported) = event.reported {
+        if let Some(reported) = event.details.reported.as_ref() {
             self.write_book(BookRow::Markup(reserved.hold, reported.markup));
         }
         self.add_hold_key(reserved.hold, event);
-        self.name_hold(reserved.hold, &reserved.lines, event.name);
+        self.name_hold(reserved.hold, &reserved.lines, event.details.name.as_ref());
         self.count_overruns(&reserved.overruns);
     }
 
@@ -60,7 +60,7 @@ impl State {
     /// A hold becomes what an event says, or is closed when nothing is left.
     pub(crate) fn settle(
         &mut self,
-        event: &FlatEvent<'_>,
+        event: &Event,
         id: HoldId,
         after: Option<&HoldAfter>,
         closed: HoldState,
@@ -185,7 +185,7 @@ impl State {
     }
 
     /// A repeat is then told that the hold is committed, and so that the call was charged.
-    pub(crate) fn settle_late(&mut self, event: &FlatEvent<'_>, id: HoldId) {
+    pub(crate) fn settle_late(&mut self, event: &Event, id: HoldId) {
         if !self.keep_for_meterer(event, id) {
             self.erase(RowKey::Unsettled(id));
             self.forget_call(id);

@@ -7,7 +7,7 @@ use crate::money::{
 use crate::state::RowKey;
 use crate::tree::LabelCap;
 use crate::value::Sum;
-use crate::{Body, FlatEvent, HoldId, Labels, LogTime, Place, Quota, Revision, State};
+use crate::{Body, Event, HoldId, Labels, LogTime, Place, Quota, Revision, State};
 
 /// The caps of a quota that may have counters.
 #[derive(Default)]
@@ -19,8 +19,8 @@ pub(super) struct CapIds {
 impl State {
     /// Before an event is folded: the holds whose counters it may change.
     #[inline]
-    pub(super) fn recounted_holds(&self, event: &FlatEvent<'_>) -> Vec<HoldId> {
-        match event.body {
+    pub(super) fn recounted_holds(&self, event: &Event) -> Vec<HoldId> {
+        match &event.body {
             _ if self.money.cap_counters().is_empty() => Vec::new(),
             Body::ScopeMoved { scope, .. } => self.holds_within(*scope).map(|hold| hold.id).collect(),
             _ => event.hold().into_iter().collect(),

@@ -5,18 +5,18 @@ use std::sync::Arc;
 use crate::access::Permission;
 use crate::event::{EventLine, Reserved};
 use crate::money::BookRow;
-use crate::{FlatEvent, HoldId, Path, ResourceKind, ScopeId, State, rules};
+use crate::{Event, HoldId, Path, ResourceKind, ScopeId, State, rules};
 
 impl State {
     /// Records the highest grant of `actuals` that the maker of a new hold has, before its waiter is gone.
-    pub(super) fn note_meterer(&mut self, event: &FlatEvent<'_>, Reserved { hold, lines, .. }: &Reserved) {
+    pub(super) fn note_meterer(&mut self, event: &Event, Reserved { hold, lines, .. }: &Reserved) {
         if !self.has_auth() || !self.has(rules::PAYER_RIGHTS) {
             return;
         }
         let is_metered = |it: &&EventLine| match self.resource(it.resource).kind {
             ResourceKind::Budget => !it.held.is_zero(),
             ResourceKind::Capacity => {
-                event.cost.is_some() || self.money.customer_of(&self.tree, it.scope).is_some()
+                event.details.cost.is_some() || self.money.customer_of(&self.tree, it.scope).is_some()
             }
         };
         let Some(line) = lines.iter().find(is_metered) else { return };
@@ -32,7 +32,7 @@ impl State {
     pub(super) fn highest_grant(
         &mut self,
         signed: &Arc<str>,
-        event: &FlatEvent<'_>,
+        event: &Event,
         permission: Permission,
         path: &Path,
     ) -> Option<Option<ScopeId>> {
@@ -46,7 +46,7 @@ impl State {
     }
 
     /// Before a request changes a hold: remembers it if the principal ranks below its meterer, and says so.
-    pub(super) fn keep_for_meterer(&mut self, event: &FlatEvent<'_>, id: HoldId) -> bool {
+    pub(super) fn keep_for_meterer(&mut self, event: &Event, id: HoldId) -> bool {
         let Some((.., signed)) = event.cause.request().filter(|_| self.money.meterers().contains_key(&id))
         else {
             return false;

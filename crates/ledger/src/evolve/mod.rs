@@ -44,7 +44,7 @@ use crate::retry::IdSpaces;
 use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, Row, RowKey};
 use crate::tree::{Account, Applied, Floors, IncreaseId, Metering};
 use crate::{
-    Body, Cause, Decision, Event, FlatEvent, Grant, Granted, HoldState, LogTime, Place, ResourceId, ScopeId,
+    Body, Cause, Decision, Event, Grant, Granted, HoldState, LogTime, Place, ResourceId, ScopeId,
     State, rules,
 };
 
@@ -55,7 +55,6 @@ impl State {
     ///
     /// When the event is not the next one or names what is not there.
     pub fn evolve(&mut self, event: &Event) {
-        let event = &event.flat();
         self.fold(event);
         let Some((id, fingerprint, actor)) = event.cause.request() else {
             return;
@@ -70,7 +69,7 @@ impl State {
                 Ok(combined(std::mem::take(&mut self.parts)))
             }
         };
-        if let Cause::Keyed(cause) = event.cause {
+        if let Cause::Keyed(cause) = &event.cause {
             self.remember_key(&cause.key, cause.key_fingerprint, verdict.clone());
         }
         self.remember(IdSpaces::default().own(*id, *fingerprint, actor), verdict);
@@ -83,12 +82,12 @@ impl State {
     ///
     /// As [`State::evolve`].
     pub fn follow(&mut self, event: &Event) {
-        self.fold(&event.flat());
+        self.fold(event);
         self.changed.clear();
     }
 
     /// Folds the next event into the state and nothing else.
-    pub(super) fn fold(&mut self, event: &FlatEvent<'_>) -> Option<Accounting> {
+    pub(super) fn fold(&mut self, event: &Event) -> Option<Accounting> {
         assert_eq!(event.revision, self.revision + 1, "events are folded without a gap");
         assert!(event.time >= self.time, "log time never goes back");
         self.mark(RowKey::Ledger);
@@ -107,8 +106,8 @@ impl State {
         self.fold_body(event, metering.at);
         self.fold_billing_and_draw(event);
         recounted.iter().for_each(|hold| self.count_hold(*hold, 1, |_, _| true));
-        event.refunded.into_iter().for_each(|refunded| self.take_back(event, refunded));
-        for touched in event.touched {
+        event.details.refunded.iter().for_each(|refunded| self.take_back(event, refunded));
+        for touched in &event.touched {
             self.touch(touched, floors, metering, &settled, spends.as_ref().map(|spends| &spends.reversal));
         }
         let accounting = (spends.is_some() || !funded.is_empty())
@@ -257,8 +256,8 @@ impl State {
         }
     }
 
-    fn fold_body(&mut self, event: &FlatEvent<'_>, at: LogTime) {
-        match event.body {
+    fn fold_body(&mut self, event: &Event, at: LogTime) {
+        match &event.body {
             Body::ScopeCreated { scope, path, kind, labels, rules } => {
                 self.create_scope(*scope, path, kind, labels, rules.as_ref());
             }
@@ -395,8 +394,8 @@ impl State {
         // A clock behind the last id is mirrored at it, so that ids rise and still differ between restores.
         let id = last.saturating_add(last.abs_diff(clock_ms).max(1));
         let body = Body::EpochStarted { epoch: self.epoch_count() + 1, id, cause };
-        let event = Decision::plain(body).take_event(self.revision + 1, time, Cause::Time);
-        self.fold(&event.flat());
+        let event = Decision::plain(body).into_event(self.revision + 1, time, Cause::Time, None);
+        self.fold(&event);
         event
     }
 }

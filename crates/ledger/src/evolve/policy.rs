@@ -4,13 +4,13 @@ use crate::event::{Overrun, OverrunReason, TransferSide};
 use crate::state::{Due, Row, RowKey};
 use crate::tree::{Account, Planned, Promise, Scheduled, Transfer};
 use crate::value::rules;
-use crate::{Body, FlatEvent, Limit, LogTime, Quota, ResourceId, Revision, ScopeId, State};
+use crate::{Body, Event, Limit, LogTime, Quota, ResourceId, Revision, ScopeId, State};
 
 impl State {
     /// The change takes effect `at` a time, which is before the event's if it was overdue.
-    pub(super) fn fold_policy(&mut self, event: &FlatEvent<'_>, at: LogTime) {
+    pub(super) fn fold_policy(&mut self, event: &Event, at: LogTime) {
         let cluster_version = self.version();
-        match event.body {
+        match &event.body {
             Body::QuotaSet { scope, resource, policy, version, scheduled, previous, .. } => {
                 if policy.timing().period.is_some()
                     && previous.as_ref().is_none_or(|before| before.timing() != policy.timing())
@@ -29,7 +29,9 @@ impl State {
                     let zero = account.used.clamped(0);
                     let quota = account.quota.get_or_insert_with(Quota::inheriting);
                     quota.set_policy(policy, at, zero, cluster_version);
-                    event.exceptions.into_iter().for_each(|it| quota.set_exceptions(it.clone()));
+                    if let Some(exceptions) = event.details.exceptions.as_deref() {
+quota.set_exceptions(exceptions.clone());
+}
                     if let Some(id) = scheduled {
                         drop_scheduled(account, *id);
                     }

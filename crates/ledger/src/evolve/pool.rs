@@ -12,7 +12,7 @@ use crate::pool::{
 };
 use crate::state::{Due, Row, RowKey};
 use crate::{
-    Body, FlatEvent, HoldId, HoldState, LogTime, Place, ResourceKind, Revision, ScopeId, State, rules,
+    Body, Event, HoldId, HoldState, LogTime, Place, ResourceKind, Revision, ScopeId, State, rules,
 };
 
 /// The claimants of a tree whose money each spend checks.
@@ -106,7 +106,7 @@ impl State {
 
     pub(crate) fn fold_queue(
         &mut self,
-        event: &FlatEvent<'_>,
+        event: &Event,
         QueueEvent { hold, lines, alternatives, change, .. }: &QueueEvent,
     ) {
         let (id, revision) = (*hold, event.revision);
@@ -205,17 +205,17 @@ impl State {
         }
     }
 
-    pub(crate) fn fold_scheduled(&mut self, id: HoldId, event: &FlatEvent<'_>) {
+    pub(crate) fn fold_scheduled(&mut self, id: HoldId, event: &Event) {
         let mut seniority = if self.has(rules::FAIR_SHARING) { event.revision } else { 0 };
-        if event.queued_by.is_some() {
+        if event.details.queued.is_some() {
             seniority =
                 self.waiter(id).filter(|it| it.earmark.is_some()).map_or(seniority, |it| it.seniority);
             self.drop_waiter(id);
         }
-        if event.flags.any() {
-            self.set_hold_flags(id, event.flags);
+        if event.details.flags.any() {
+            self.set_hold_flags(id, event.details.flags);
         }
-        if let Scheduling { preemptible: true, priority, confirm_release } = event.scheduling {
+        if let Scheduling { preemptible: true, priority, confirm_release } = event.details.scheduling {
             let terms = Preemptible { priority, confirm_release, notice: None, seniority };
             self.write(Row::Pool(PoolRow::Preemptible(id, terms)));
         }
@@ -231,8 +231,8 @@ impl State {
 
     /// The last step of folding any event.
     #[inline]
-    pub(crate) fn note_for_pool(&mut self, event: &FlatEvent<'_>) {
-        if event.job.is_some() || !self.holds.jobs.is_empty() {
+    pub(crate) fn note_for_pool(&mut self, event: &Event) {
+        if event.details.job.is_some() || !self.holds.jobs.is_empty() {
             self.note_job(event);
         }
         if self.pool.is_active() && !self.is_outside_pools(event) {
@@ -252,8 +252,8 @@ impl State {
         self.pool.refresh_pool(&self.tree, self.time);
     }
 
-    fn note_job(&mut self, event: &FlatEvent<'_>) {
-        match (event.hold(), event.job) {
+    fn note_job(&mut self, event: &Event) {
+        match (event.hold(), event.details.job.as_ref()) {
             (Some(id), Some(job)) => self.set_job_terms(id, *job),
             // A request for a hold shows that its grant has arrived.
             (Some(id), None) if event.cause.request().is_some() => self.acknowledge(id),
@@ -262,24 +262,24 @@ impl State {
     }
 
     /// A preemptible hold that grows or runs longer becomes a guest of the present heads.
-    fn note_readmission(&mut self, event: &FlatEvent<'_>) {
-        if let Some(id) = event.hold().filter(|_| !matches!(event.body, Body::Reserved(_)))
-            && (event.job.is_some() || self.growths(event).any(|(_, growth)| growth > 0))
+    fn note_readmission(&mut self, event: &Event) {
+        if let Some(id) = event.hold().filter(|_| !matches!(&event.body, Body::Reserved(_)))
+            && (event.details.job.is_some() || self.growths(event).any(|(_, growth)| growth > 0))
         {
             self.change_preemptible(id, |terms| terms.seniority = event.revision);
         }
     }
 
     /// Whether it is a frequent event, in a tree without guarantees, waiters or preemptible holds.
-    fn is_outside_pools(&self, event: &FlatEvent<'_>) -> bool {
+    fn is_outside_pools(&self, event: &Event) -> bool {
         let is_outside = |touched: &Touched| !self.pool.is_active_in(self.root_of(touched.scope));
         event.body.is_routine()
-            && !event.scheduling.preemptible
+            && !event.details.scheduling.preemptible
             && event.touched.first().is_some_and(is_outside)
     }
 
     /// A new expiry matters to the queue only if it is earlier, or takes a firm hold past the start of a booking.
-    pub(super) fn renew(&mut self, event: &FlatEvent<'_>, id: HoldId, expires_at: NonZeroU64) {
+    pub(super) fn renew(&mut self, event: &Event, id: HoldId, expires_at: NonZeroU64) {
         let end = |state: &Self| state.planned(state.live_hold(id)?).end.map(NonZeroU64::get);
         let matters =
             !self.bookings.is_empty() && self.has(rules::PARKED_WAITERS) && self.preemptible(id).is_none();
@@ -298,7 +298,7 @@ impl State {
     }
 
     /// The scope of a claimant whose run an event may have left unpaid: its victims must get their notices withdrawn.
-    fn claimant_without_money(&self, event: &FlatEvent<'_>) -> Option<ScopeId> {
+    fn claimant_without_money(&self, event: &Event) -> Option<ScopeId> {
         let mut spent = event.touched.iter().filter(|it| {
             self.has(rules::RUN_COST)
                 && self.resource(it.resource).kind == ResourceKind::Budget
@@ -331,9 +331,9 @@ impl State {
     }
 
     /// Notes the trees in which an event may let a waiter proceed.
-    fn wake(&mut self, event: &FlatEvent<'_>) {
+    fn wake(&mut self, event: &Event) {
         let frees_cost = || event.touched.iter().any(|touched| touched.used_change < -touched.held_change);
-        let scope = match event.body {
+        let scope = match &event.body {
             _ if let Some(scope) = self.claimant_without_money(event) => Some(scope),
             // A new hold can be a victim, make its scope a borrower, or move the bottleneck of the head.
             Body::Reserved(reserved) => reserved
@@ -346,7 +346,7 @@ impl State {
             // A lower price shrinks the estimate of a hold.
             Body::Accrued { .. } if !frees_cost() => return,
             Body::Renewed { .. }
-                if self.has(rules::PARKED_WAITERS) && event.job.is_none() && !frees_cost() =>
+                if self.has(rules::PARKED_WAITERS) && event.details.job.is_none() && !frees_cost() =>
             {
                 return;
             }
@@ -377,7 +377,7 @@ impl State {
                 path.parent().and_then(|parent| self.scope_at(&parent)).map(|parent| parent.id)
             }
             // A shorter hold may leave room beside a booking.
-            Body::Renewed { hold, .. } if !self.bookings.is_empty() || event.job.is_some() => {
+            Body::Renewed { hold, .. } if !self.bookings.is_empty() || event.details.job.is_some() => {
                 self.live_hold(*hold).and_then(|hold| self.lines_of(hold).next()).map(|(line, _)| line.scope)
             }
             _ => event.touched.first().map(|touched| self.root_of(touched.scope)).filter(|root| {

@@ -4,7 +4,7 @@ use crate::outcome::Verdict;
 use crate::retry::{Decided, HoldKey, Key, KeyFingerprint, KeyOutcome, Remembered, WINDOW_MS};
 use crate::state::RowKey;
 use crate::value::{MINUTE_MS, Setting};
-use crate::{Cause, FlatEvent, Grant, Granted, HoldId, RequestId, Revision, State, rules};
+use crate::{Cause, Event, Grant, Granted, HoldId, RequestId, Revision, State, rules};
 
 /// How many expired keys each decided request removes. More than one, so that the table shrinks under any load.
 const FORGOTTEN_PER_REQUEST: usize = 8;
@@ -15,8 +15,8 @@ const ANCIENT_MS: u64 = 365 * 24 * WINDOW_MS;
 impl State {
     /// Gives a new hold the key of its reservation.
     #[inline]
-    pub(crate) fn add_hold_key(&mut self, hold: HoldId, event: &FlatEvent<'_>) {
-        if let Cause::Keyed(cause) = event.cause
+    pub(crate) fn add_hold_key(&mut self, hold: HoldId, event: &Event) {
+        if let Cause::Keyed(cause) = &event.cause
             && event.part.is_none()
         {
             self.mark(RowKey::HoldKey(hold));

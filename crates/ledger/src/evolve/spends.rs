@@ -6,7 +6,7 @@ use std::sync::Arc;
 use crate::access::Identity;
 use crate::money::{Commits, CostKey};
 use crate::state::{Reversal, RowKey, Selection};
-use crate::{Amount, Body, FlatEvent, HoldId, LogTime, Place, Quota, ResourceKind, State, rules};
+use crate::{Amount, Body, Event, HoldId, LogTime, Place, Quota, ResourceKind, State, rules};
 
 /// The budget that an event spends and takes back, in units.
 pub(crate) struct Spends {
@@ -24,9 +24,9 @@ pub(crate) struct Spends {
 impl State {
     /// Before the event is folded. `None` if it concerns no lot and no receipt.
     #[inline]
-    pub(crate) fn spends_of(&self, event: &FlatEvent<'_>) -> Option<Box<Spends>> {
+    pub(crate) fn spends_of(&self, event: &Event) -> Option<Box<Spends>> {
         let hold = event.hold();
-        let may_spend = hold.is_some() || matches!(event.body, Body::Consumed(_) | Body::Refunded { .. });
+        let may_spend = hold.is_some() || matches!(&event.body, Body::Consumed(_) | Body::Refunded { .. });
         let is_recorded = |scope, resource| {
             self.resource(resource).kind == ResourceKind::Budget
                 && (!self.money.old_lots().is_empty()
@@ -45,8 +45,8 @@ impl State {
             || event.touched.iter().any(|it| self.resource(it.resource).kind == ResourceKind::Budget);
         let is_concerned = may_spend
             && self.has(rules::LOTS)
-            && (event.cost.is_some()
-                || event.has_extras && has_budget()
+            && (event.details.cost.is_some()
+                || !event.details.is_empty() && has_budget()
                 || hold.is_some_and(|hold| {
                     self.money.receipts().contains_key(&hold) || self.money.claims().contains_key(&hold)
                 })
@@ -55,7 +55,7 @@ impl State {
     }
 
     /// A `released` event does not tell a correction from a release, so the lines are derived from the counters.
-    fn find_spends(&self, event: &FlatEvent<'_>, hold: Option<HoldId>) -> Spends {
+    fn find_spends(&self, event: &Event, hold: Option<HoldId>) -> Spends {
         let (mut lines, mut charges) = (BTreeMap::<Place, i128>::new(), BTreeMap::new());
         for touched in
             event.touched.iter().filter(|it| self.resource(it.resource).kind == ResourceKind::Budget)
@@ -66,17 +66,17 @@ impl State {
                 *lines.entry((parent, touched.resource)).or_default() -= change;
             }
         }
-        for charged in event.cost.iter().flat_map(|cost| &cost.charges) {
+        for charged in event.details.cost.iter().flat_map(|cost| &cost.charges) {
             let units = self.tree.units_of(charged.key.budget, charged.amount);
             *lines.entry((charged.key.scope, charged.key.budget)).or_default() -= units;
             charges.insert(charged.key, units);
         }
-        for ((place, units), cost) in event.returned().iter().map(|part| self.as_stated(part)) {
+        for ((place, units), cost) in event.details.returned().iter().map(|part| self.as_stated(part)) {
             *lines.entry(place).or_default() += units;
             cost.into_iter().for_each(|(key, units)| *charges.entry(key).or_default() += units);
         }
         let unlabelled = Default::default();
-        let selection = match event.body {
+        let selection = match &event.body {
             Body::Refunded { spent_at, spend } => Selection::At(*spent_at, &spend.labels),
             _ => hold
                 .and_then(|id| self.live_hold(id))
@@ -85,7 +85,7 @@ impl State {
         let taken_back = lines.iter().filter(|(_, units)| **units < 0).map(|(place, units)| (*place, -units));
         let mut reversal = self.reversal(taken_back, selection, event.time);
         // The windows of charges with a receipt are freed by their ids.
-        for (place, units) in event.returned().iter().flat_map(|part| self.totals_of(part)) {
+        for (place, units) in event.details.returned().iter().flat_map(|part| self.totals_of(part)) {
             *reversal.offsets.entry(place).or_default() += units;
         }
         let accruing = hold
@@ -97,7 +97,7 @@ impl State {
     }
 
     /// After the counters. The spends were made at `time`, which is earlier than the event's for an accrual.
-    pub(crate) fn record_spends(&mut self, event: &FlatEvent<'_>, spends: Spends, time: LogTime) {
+    pub(crate) fn record_spends(&mut self, event: &Event, spends: Spends, time: LogTime) {
         let Spends { mut lines, charges, reversal, queued_by, .. } = spends;
         let Reversal { lots, mut receipt, .. } = reversal;
 

@@ -12,7 +12,7 @@ use crate::state::{Row, RowKey};
 use crate::tree::{Limit, Metering, Template, Terms, Timing};
 use crate::value::Every;
 use crate::{
-    Body, Cause, FlatEvent, HoldId, HoldLine, HoldState, LogTime, Place, Policy, Quota, Rejection,
+    Body, Cause, Event, HoldId, HoldLine, HoldState, LogTime, Place, Policy, Quota, Rejection,
     ResourceId, ResourceKind, ScopeId, State, rules,
 };
 
@@ -20,12 +20,12 @@ use crate::{
 pub(crate) type Settled = BTreeMap<Place, i128>;
 
 impl State {
-    pub(crate) fn fold_timed(&mut self, event: &FlatEvent<'_>) {
-        match event.body {
+    pub(crate) fn fold_timed(&mut self, event: &Event) {
+        match &event.body {
             Body::Consumed(spend) => {
                 if let Some(hold) = spend.hold {
                     self.settle(event, hold, None, HoldState::Committed);
-                } else if let Some(expired) = event.actual_of {
+                } else if let Some(expired) = event.details.actual_of {
                     self.settle_late(event, expired);
                 }
                 self.count_overruns(&spend.overruns);
@@ -100,31 +100,31 @@ impl State {
         }
     }
 
-    pub(crate) fn fold_billing_and_draw(&mut self, event: &FlatEvent<'_>) {
+    pub(crate) fn fold_billing_and_draw(&mut self, event: &Event) {
         let Some(hold) = event.hold() else { return };
-        if let Some(cost) = event.cost
+        if let Some(cost) = event.details.cost.as_ref()
             && cost.billing.as_ref() != self.billing(hold)
         {
             self.mark(RowKey::Billing(hold));
             self.set_billing(hold, cost.billing.clone());
         }
-        if let Some(booking) = event.booking {
+        if let Some(booking) = event.details.booking {
             self.set_draw(booking, hold, true);
         }
     }
 
     /// Before the event is folded.
     #[inline]
-    pub(crate) fn metering(&self, event: &FlatEvent<'_>) -> Metering {
+    pub(crate) fn metering(&self, event: &Event) -> Metering {
         let now = event.time;
-        let metering = match event.body {
+        let metering = match &event.body {
             Body::Consumed(spend)
                 if let Some(lease) = spend.hold.filter(|id| self.hold_flags(*id).lease)
                     && let Some(lease) = self.live_hold(lease).filter(|lease| lease.is_expired(now)) =>
             {
                 return Metering::expired(self, now, lease);
             }
-            Body::Consumed(spend) if spend.hold.is_none() => Metering::spending(self, now, event.spent_at),
+            Body::Consumed(spend) if spend.hold.is_none() => Metering::spending(self, now, event.details.spent_at),
             Body::Reserved(_)
             | Body::LeaseReported { .. }
             | Body::Consumed(_)
@@ -144,7 +144,7 @@ impl State {
             | Body::OverrideSwitched { .. }
             | Body::ClockEnded { .. }
             | Body::TransferReturned { asked: None, .. } => Metering::passive(self.effective_time(now)),
-            Body::Credit(_) | Body::Increase(_) if *event.cause == Cause::Time => {
+            Body::Credit(_) | Body::Increase(_) if event.cause == Cause::Time => {
                 Metering::passive(self.effective_time(now))
             }
             _ => Metering::passive(now),
@@ -156,9 +156,9 @@ impl State {
 
     /// Before the event is folded.
     #[inline]
-    pub(crate) fn settled_by(&self, event: &FlatEvent<'_>) -> Settled {
+    pub(crate) fn settled_by(&self, event: &Event) -> Settled {
         let mut settled = Settled::new();
-        if let Some(billing) = event.cost.and(event.hold()).and_then(|hold| self.billing(hold)) {
+        if let Some(billing) = event.details.cost.as_ref().and(event.hold()).and_then(|hold| self.billing(hold)) {
             for line in billing.lines.iter().filter(|_| !billing.prepaid) {
                 for scope in self.path_up(line.key.scope) {
                     *settled.entry((scope.id, line.key.budget)).or_default() +=
@@ -171,17 +171,17 @@ impl State {
 
     /// After the counters: notes which budgets are dry, and when the others will be.
     #[inline]
-    pub(crate) fn fold_exhaustion(&mut self, event: &FlatEvent<'_>, metering: Metering) {
+    pub(crate) fn fold_exhaustion(&mut self, event: &Event, metering: Metering) {
         if self.money.prices().is_empty() && self.money.burns().is_empty() {
             return;
         }
-        let is_told = matches!(event.body, Body::BudgetExhausted { .. });
-        for touched in event.touched {
+        let is_told = matches!(&event.body, Body::BudgetExhausted { .. });
+        for touched in &event.touched {
             let (scope, budget) = (touched.scope, touched.resource);
             // An accrual through a boundary belongs to the period that ends; the estimate that it frees, to the next.
             let frees = || {
                 self.has(rules::EXACT_PERIODS)
-                    && matches!(event.body, Body::Accrued { .. })
+                    && matches!(&event.body, Body::Accrued { .. })
                     && touched.used_change < -touched.held_change
             };
             let dry = self.scope(scope).quota(budget).map(Quota::meter).filter(|meter| meter.exhausted);
@@ -371,11 +371,11 @@ impl State {
 
     /// The periods that an event turns may still get accruals from the backlog.
     #[inline]
-    pub(crate) fn turn_before_backlog(&mut self, event: &FlatEvent<'_>, at: LogTime) {
+    pub(crate) fn turn_before_backlog(&mut self, event: &Event, at: LogTime) {
         if !self.has_backlog(at) {
             return;
         }
-        for touched in event.touched {
+        for touched in &event.touched {
             let quota =
                 self.account(touched.scope, touched.resource).and_then(|account| account.quota.as_ref());
             let turned = quota.filter(|quota| quota.has_turned(at)).and_then(|quota| quota.period_at(at));

@@ -114,7 +114,6 @@ impl PackedHold {
         self.expires_at.is_some_and(|end| now >= end.get())
     }
 
-    #[doc(hidden)]
     pub fn labels(&self) -> Labels {
         Labels::from_packed(self.tags().labels)
     }

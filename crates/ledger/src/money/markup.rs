@@ -27,7 +27,6 @@ impl Reported {
 }
 
 impl PriceKey {
-    #[doc(hidden)]
     pub fn is_markup(self) -> bool {
         self.resource == self.budget
     }

@@ -89,7 +89,6 @@ pub enum Granted {
         position: u8,
     },
     /// A request for more quota has this state.
-    #[doc(hidden)]
     Increase(crate::tree::IncreaseId, crate::tree::IncreaseState),
 }
 
@@ -132,12 +131,10 @@ impl Grant {
     }
 
     /// Without those of its parts.
-    #[doc(hidden)]
     pub fn notes(&self) -> &[Note] {
         self.details.as_deref().map_or(&[], |(_, notes, _)| notes)
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn with_notes(self, notes: Vec<Note>) -> Self {
         if notes.is_empty() {
@@ -147,13 +144,11 @@ impl Grant {
     }
 
     /// Without that of its parts.
-    #[doc(hidden)]
     pub fn charging(&self) -> &Charging {
         const NONE: &Charging = &Charging { cost: None, charge_id: None, returned: None };
         self.details.as_deref().map_or(NONE, |(.., charging)| charging)
     }
 
-    #[doc(hidden)]
     #[must_use]
     pub fn with_charging(mut self, charging: Charging) -> Self {
         if charging != Charging::default() {

@@ -5,11 +5,11 @@
 use std::sync::Arc;
 
 use crate::apply::Recorder;
-use crate::command::{Action, Reservation, Reserve};
+use crate::command::{Action, Reserve};
+use crate::decide::reserve::Attempt;
 use crate::decide::{self, Context, Decided};
 use crate::outcome::Verdict;
-use crate::pool::Scheduling;
-use crate::{Cause, LogTime, Rejection, State};
+use crate::{Cause, Command, LogTime, Rejection, State};
 
 /// The state in which a reservation was decided.
 #[derive(Clone, Copy)]
@@ -24,22 +24,19 @@ pub type DryRunVisitor<'a> = &'a mut (dyn FnMut(DryRun<'_>, &Reserve, Verdict) +
 impl DryRun<'_> {
     /// Decides another reservation, without regard to permissions.
     pub fn check(self, reserve: &Reserve) -> Result<(), Rejection> {
-        self.decide(reserve, false).map(drop)
+        self.decide(reserve).map(drop)
     }
+
 
     /// As [`Self::check`], for a preemptible hold.
     pub fn check_preemptible(self, reserve: &Reserve) -> Result<(), Rejection> {
-        self.decide(reserve, true).map(drop)
+        let mut preemptible = reserve.clone();
+        preemptible.scheduling.preemptible = true;
+        self.check(&preemptible)
     }
 
-    fn decide(self, terms: &Reserve, preemptible: bool) -> Decided {
-        let scheduling = Scheduling { preemptible, ..Scheduling::default() };
-        decide::reserve::reserve(
-            Context::new(self.state, self.now),
-            Reservation { scheduling, ..Reservation::of(terms) },
-            None,
-            false,
-        )
+    fn decide(self, reserve: &Reserve) -> Decided {
+        decide::reserve::reserve(Context::new(self.state, self.now), reserve, Attempt::default(), None, false)
     }
 }
 
@@ -59,18 +56,18 @@ pub fn dry_run_each(
     for reserve in reservations {
         // A rule may create the scope, which the next reservation must not see.
         let savepoint = state.savepoint();
-        let action = Action::Reserve(Reservation::of(reserve));
-        let decide = |cx: Context<'_>| DryRun { state: cx.state, now }.decide(reserve, false);
+        let command = Command::from(Action::Reserve(reserve.clone()));
+        let decide = |cx: Context<'_>| DryRun { state: cx.state, now }.decide(reserve);
         let verdict = asker
             .as_ref()
-            .map_or(Ok(()), |asker| asker.permit(state, now)?.request(&action.into()))
+            .map_or(Ok(()), |asker| asker.permit(state, now)?.request(&command))
             .and_then(|()| {
                 let (mut decided, events) = (decide(Context::new(state, now)), &mut Vec::new());
-                Recorder::new(state, now, events).review(&mut decided, &action, asker.as_ref(), decide)?;
+                Recorder::new(state, now, events).review(&mut decided, &command.action, asker.as_ref(), decide)?;
                 decided
             })
             .map_err(Box::new)
-            .and_then(|mut it| it.take_event(state.revision() + 1, now, Cause::Time).verdict());
+            .and_then(|decision| decision.into_event(state.revision() + 1, now, Cause::Time, None).verdict());
         visit(DryRun { state, now }, reserve, verdict);
         state.roll_back(savepoint);
     }

@@ -4,7 +4,7 @@
 //! What is taken, locked, scheduled or on loan is no part of a plan.
 
 use crate::automation::Source;
-use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate, SetPrice, Supplement, TemplateQuota};
+use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate, SetPrice, TemplateQuota};
 use crate::money::{PriceKey, step_at};
 use crate::pool::View;
 use crate::tree::{ChildPolicy, Template};
@@ -23,6 +23,7 @@ pub fn export_to(state: &State, within: Option<ScopeId>, depth: usize) -> Plan {
         resources: state.catalogue().map(|(_, resource)| resource.clone()).collect(),
         templates: state.templates().map(|template| planned_template(state, template)).collect(),
         scopes: scopes(state, within, depth).map(|scope| planned_scope(state, scope)).collect(),
+..Plan::default()
     }
 }
 
@@ -137,9 +138,9 @@ fn has_planned_guarantee_below(state: &State, scope: &Scope, resource: ResourceI
 }
 
 /// The prices and exceptions of a scope. Empty at a cluster version that could not apply them.
-pub fn supplement(state: &State, scope: &Scope, now: LogTime) -> Supplement {
+pub fn supplement(state: &State, scope: &Scope, now: LogTime) -> Plan {
     if !state.has(rules::PLAN_SUPPLEMENTS) {
-        return Supplement::default();
+        return Plan::default();
     }
     let name = |id| QuotaName { scope: scope.path.clone(), resource: state.resource(id).name.clone() };
     let assigned =
@@ -147,13 +148,14 @@ pub fn supplement(state: &State, scope: &Scope, now: LogTime) -> Supplement {
     let pooled =
         state.pool.resources_at(scope.id).map(|(_, id)| id).filter(|id| scope.account(*id).is_none());
     let counted = scope.accounts().iter().map(|account| account.resource).chain(pooled);
-    Supplement {
+    Plan {
         prices: state.money.prices_at(scope.id).flat_map(|key| current_prices(state, key, now)).collect(),
         absent: assigned
             .filter(|id| scope.quota(*id).is_none() && !state.globals.deleted_resources.contains(id))
             .map(name)
             .collect(),
         oversubscribed: counted.filter(|id| is_oversubscribed(state, scope, *id)).map(name).collect(),
+..Plan::default()
     }
 }
 

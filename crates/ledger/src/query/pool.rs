@@ -25,7 +25,6 @@ pub struct Share {
     pub notice_ms: u64,
 }
 
-#[doc(hidden)]
 impl State {
     pub fn is_entitled(&self, waiter: &Waiter) -> bool {
         if !self.has(rules::FAIR_SHARING) {

@@ -88,7 +88,6 @@ impl Probe<'_> {
     }
 }
 
-#[doc(hidden)]
 impl State {
     /// The live holds at or below a scope, oldest first, except those that have only spent budget left.
     pub fn running_holds(&self, scope: ScopeId) -> impl Iterator<Item = &PackedHold> {
@@ -101,7 +100,6 @@ impl State {
     }
 }
 
-#[doc(hidden)]
 impl Rights {
     /// Only the permission `view`, on one subtree.
     pub fn viewing(scope: &Path) -> Self {

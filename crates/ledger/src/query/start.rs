@@ -41,7 +41,6 @@ struct Job {
 
 impl State {
     /// `None` if it waits for a hold without a run time, or for something other than room.
-    #[doc(hidden)]
     pub fn estimated_start(&self, waiter: &Waiter, now: LogTime) -> Option<LogTime> {
         let cx = self.has(rules::FAIR_SHARING).then(|| Context::new(self, now))?;
         let resources: Vec<_> = waiter.choices().iter().flatten().map(|line| line.resource).collect();

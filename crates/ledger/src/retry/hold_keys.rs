@@ -8,7 +8,6 @@ use crate::{Grant, HoldId, Revision};
 
 /// The key under which a live hold was reserved, with what a repeat is told.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct HoldKey {
     /// The key.
     pub key: Key,
@@ -21,7 +20,6 @@ pub struct HoldKey {
 }
 
 impl HoldKey {
-    #[doc(hidden)]
     pub fn from_fields(key: Key, fingerprint: KeyFingerprint, revision: Revision, grant: Grant) -> Self {
         Self { key, fingerprint, revision, grant }
     }

@@ -28,25 +28,22 @@ pub struct Key {
     pub(crate) hash: KeyHash,
 }
 
+/// Checks the text of a key, or the name of a hold. `field` names it in the error.
+pub(crate) fn check_key(field: &str, text: &str) -> Result<(), Malformed> {
+    if text.is_empty() || text.len() > MAX_KEY_BYTES {
+        let problem = format!("has {} bytes; 1 to {MAX_KEY_BYTES} are allowed", text.len());
+        return Err(Malformed::new(field, problem));
+    }
+    check_printable(text).map_err(|problem| Malformed::new(field, problem))
+}
+
 impl Key {
-    /// Checks the text; `field` names it in the error.
-    #[doc(hidden)]
     pub fn new(field: &str, text: &str, hash: KeyHash) -> Result<Self, Malformed> {
-        if text.is_empty() || text.len() > MAX_KEY_BYTES {
-            let problem = format!("has {} bytes; 1 to {MAX_KEY_BYTES} are allowed", text.len());
-            return Err(Malformed::new(field, problem));
-        }
-        check_printable(text).map_err(|problem| Malformed::new(field, problem))?;
+        check_key(field, text)?;
         Ok(Self { text: text.into(), hash })
     }
 
-    /// The name of a hold has the syntax of a key, and is found by its text.
-    pub(crate) fn unhashed(field: &str, text: &str) -> Result<Self, Malformed> {
-        Self::new(field, text, KeyHash::default())
-    }
-
     /// Makes it a key of one principal alone.
-    #[doc(hidden)]
     pub fn own(&mut self, identity: &Identity<'_>) {
         if !identity.principal.is_empty() {
             self.hash = super::key_shares::own(&self.hash, identity);

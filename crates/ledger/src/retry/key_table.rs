@@ -38,7 +38,6 @@ impl KeySlot {
 
 /// What was decided under a key.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct KeyOutcome {
     /// Of the key.
     pub hash: KeyHash,
@@ -53,7 +52,6 @@ pub struct KeyOutcome {
 }
 
 impl KeyOutcome {
-    #[doc(hidden)]
     pub fn from_fields(
         hash: KeyHash,
         fingerprint: KeyFingerprint,
@@ -67,7 +65,6 @@ impl KeyOutcome {
 
 /// How much of the table is taken.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct KeyUsage {
     /// How many keys there are.
     pub keys: u64,

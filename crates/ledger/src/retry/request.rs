@@ -59,7 +59,6 @@ impl RequestId {
     }
 
     /// From the bytes of a row: a client's UUID, or the id of a principal's request.
-    #[doc(hidden)]
     pub fn from_stored(bytes: [u8; 16]) -> Result<Self, &'static str> {
         Some(Self::floor_from_bytes(bytes))
             .filter(|id| id.is_owned())

@@ -120,7 +120,6 @@ impl State {
     }
 
     /// The shipped roles at the cluster version.
-    #[doc(hidden)]
     pub fn shipped_roles(&self) -> impl Iterator<Item = (&'static str, Permissions)> {
         let newer = NEWER_ROLES.into_iter().filter(|(since, name, _)| {
             self.has(*since) && self.globals.roles.as_ref().is_none_or(|custom| !custom.contains_key(*name))
@@ -166,7 +165,6 @@ impl State {
     }
 
     /// Differs from before whenever somebody's rights may have changed; 0 on an open cluster.
-    #[doc(hidden)]
     pub fn access_generation(&self) -> u64 {
         if self.has_auth() { 1 + self.directory.generation() } else { 0 }
     }

@@ -30,7 +30,6 @@ pub struct Epoch {
 impl Epoch {
     /// What the id of a hold exceeds the revision that created it by.
     #[inline]
-    #[doc(hidden)]
     pub fn hold_offset(self) -> u64 {
         self.id.saturating_mul(HOLDS_PER_MS)
     }
@@ -58,14 +57,12 @@ impl State {
     }
 
     /// The id of a hold that the next event creates.
-    #[doc(hidden)]
     #[inline]
     pub fn next_hold(&self) -> HoldId {
         (self.revision + 1).saturating_add(self.epoch().hold_offset())
     }
 
     /// The id of the current epoch, if conditions and page tokens carry it.
-    #[doc(hidden)]
     pub fn fencing_epoch(&self) -> Option<u64> {
         Some(self.epoch().id).filter(|id| *id > 0 && self.has(rules::EPOCH_FENCES))
     }

@@ -43,7 +43,6 @@ impl PlacedIncrease<'_> {
 }
 
 impl State {
-    #[doc(hidden)]
     pub fn increases_from(&self, first: IncreaseId) -> impl Iterator<Item = PlacedIncrease<'_>> {
         self.increases.range(first..).filter_map(|(id, &(scope, resource))| {
             let quota = self.quota_at((scope, resource))?;
@@ -53,7 +52,6 @@ impl State {
     }
 
     /// The present amount of a request's limit, cap or guarantee, and the use and holds that count against it.
-    #[doc(hidden)]
     pub fn increase_figures(&self, placed: PlacedIncrease<'_>, now: LogTime) -> [Option<Amount>; 2] {
         let (place, target) = ((placed.scope.id, placed.resource), &placed.increase.target);
         let Some(account) = placed.scope.account(placed.resource) else { return [None; 2] };
@@ -75,7 +73,6 @@ impl State {
         }
     }
 
-    #[doc(hidden)]
     pub fn increase(&self, id: IncreaseId) -> Option<PlacedIncrease<'_>> {
         self.increases_from(id).next().filter(|found| found.increase.id == id)
     }

@@ -106,7 +106,6 @@ impl State {
         self.quota_at(place).map_or(&[], |quota| &quota.policy.pacing().label_caps)
     }
 
-    #[doc(hidden)]
     pub fn label_cap_meters(&self, place: Place, now: LogTime) -> impl Iterator<Item = LabelCapMeter<'_>> {
         self.quota_at(place).into_iter().flat_map(move |quota| {
             let pacing = quota.policy.pacing();
@@ -125,7 +124,6 @@ impl State {
     }
 
     /// The units that the enforced label caps of a quota leave a request.
-    #[doc(hidden)]
     pub fn label_cap_room(&self, place: Place, labels: &Labels, now: LogTime) -> Option<i128> {
         self.quota_at(place).filter(|quota| quota.is_enforced())?;
         self.label_cap_meters(place, now).filter_map(|meter| Some(meter.reading(labels)?.room)).min()

@@ -79,7 +79,6 @@ pub struct State {
 
 /// Values of the whole ledger that seldom change. At the oldest cluster version they are the default, and have no row.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Globals {
     /// The cluster version.
     pub version: Version,
@@ -97,7 +96,6 @@ pub struct Globals {
     pub roles: Option<BTreeMap<Name, Permissions>>,
     /// For a principal, by the hash of its name: the greatest request id that was evicted from its share.
     pub request_floors: BTreeMap<u64, RequestId>,
-    #[doc(hidden)]
     pub archived: Archived,
 }
 
@@ -195,7 +193,6 @@ impl State {
 
     /// The lines of a hold with their paths, except orphans: version 13 could delete the scope of a line that was
     /// committed and refunded in full. An orphan counts nowhere.
-    #[doc(hidden)]
     pub fn lines_of<'a>(&'a self, hold: &'a PackedHold) -> impl Iterator<Item = (&'a HoldLine, &'a Path)> {
         hold.lines.iter().filter_map(|line| Some((line, &self.find_scope(line.scope)?.path)))
     }
@@ -250,13 +247,11 @@ impl State {
         self.holds.index_holds(&self.tree, most);
     }
 
-    #[doc(hidden)]
     pub fn archived(&self) -> Archived {
         self.globals.archived
     }
 
     /// Milliseconds until the table, or the largest tenant's share, is full at the recent rate; `None` if it holds that rate.
-    #[doc(hidden)]
     pub fn key_table_full_in(&self, now: LogTime) -> Option<u64> {
         let settings = self.settings();
         let (capacity, window) = (settings.get(Setting::KeyCapacity), settings.get(Setting::KeyWindow));
@@ -288,13 +283,11 @@ impl State {
     }
 
     /// The first millisecond of which a principal's ids are accepted; "" is none.
-    #[doc(hidden)]
     pub fn first_request_ms_of(&self, principal: &str, now: LogTime) -> u64 {
         self.request_floor_of((!principal.is_empty()).then(|| owner_of(principal)), now).time_ms() + 1
     }
 
     /// The time of the highest floor that any principal has.
-    #[doc(hidden)]
     pub fn highest_request_floor_ms(&self) -> u64 {
         let floors = self.globals.request_floors.values().copied();
         floors.fold(self.retries.requests.floor(), RequestId::max).time_ms()

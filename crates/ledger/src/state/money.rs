@@ -30,18 +30,15 @@ impl State {
     }
 
     /// The id that the charge of an event has.
-    #[doc(hidden)]
     pub fn charge_id(&self, revision: Revision) -> ChargeId {
         revision.saturating_add(self.epoch_at(revision).hold_offset())
     }
 
     /// The same for a spend that is its own receipt, unless it may predate receipts.
-    #[doc(hidden)]
     pub fn plain_charge_id(&self, revision: Revision) -> Option<ChargeId> {
         (self.has(rules::RECEIPTS) && revision > self.money.charge_floor()).then(|| self.charge_id(revision))
     }
 
-    #[doc(hidden)]
     pub fn is_customer(&self, scope: ScopeId) -> bool {
         self.money.enrollment_of(&self.tree, scope).is_some()
     }
@@ -78,7 +75,6 @@ impl State {
     }
 
     /// The part of a line of a charge that was refunded or corrected by name.
-    #[doc(hidden)]
     pub fn refunded_of(&self, line: &ChargeLine) -> Size {
         self.money.reversed().get(&(line.revisions.0, line.place())).map(|it| it.size).unwrap_or_default()
     }
@@ -156,7 +152,6 @@ impl State {
     }
 
     /// The live holds with a line at or below a scope that cost something.
-    #[doc(hidden)]
     pub fn billed_holds(&self, scope: ScopeId) -> impl Iterator<Item = (&PackedHold, &Billing)> {
         let holds = (!self.money.billings().is_empty())
             .then(|| self.holds_with(Some(scope), |resource| self.money.is_priced(resource), |_| true));
@@ -182,7 +177,6 @@ impl State {
         self.money.accruing(scope, budget, now, self.width())
     }
 
-    #[doc(hidden)]
     pub fn admits_less_than_headroom(&self) -> bool {
         !self.money.cap_counters().is_empty() || !self.is_plain()
     }

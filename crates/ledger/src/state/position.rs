@@ -61,7 +61,6 @@ impl State {
     }
 
     /// The units that holds pin, by the name of the credit.
-    #[doc(hidden)]
     pub fn pins(&self, scope: ScopeId, resource: ResourceId, now: LogTime) -> BTreeMap<&str, i128> {
         let mut needed = self.position((scope, resource), now).held_above_allowance();
         let pins = self.open_credits((scope, resource)).map(|credit| {

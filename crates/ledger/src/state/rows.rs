@@ -48,20 +48,13 @@ pub enum RowKey {
     /// Of rules, autoscaling and alerts.
     Automation(EntryKey),
     /// The past spends of a budget by a scope.
-    #[doc(hidden)]
     Lots(ScopeId, ResourceId),
     /// The committed budget of a live hold.
-    #[doc(hidden)]
     Receipt(HoldId),
-    #[doc(hidden)]
     PriceEntry(PriceKey, u32),
-    #[doc(hidden)]
     Credit(ScopeId, ResourceId, u32),
-    #[doc(hidden)]
     Unsettled(HoldId),
-    #[doc(hidden)]
     Pool(PoolKey),
-    #[doc(hidden)]
     Book(BookKey),
     /// A live hold.
     Hold(HoldId),
@@ -77,7 +70,6 @@ pub enum RowKey {
 
 impl RowKey {
     /// Where the accounts stand among ascending keys.
-    #[doc(hidden)]
     pub fn accounts_in(keys: &[Self]) -> Range<usize> {
         let first = Self::Account(ScopeId(u32::MIN), ResourceId(u32::MIN));
         let last = Self::Account(ScopeId(u32::MAX), ResourceId(u32::MAX));
@@ -141,19 +133,12 @@ pub enum Row {
     /// Of rules, autoscaling and alerts.
     Automation(Box<Entry>),
     /// Oldest first.
-    #[doc(hidden)]
     Lots(ScopeId, ResourceId, Vec<OldLot>),
-    #[doc(hidden)]
     Receipt(HoldId, Commits),
-    #[doc(hidden)]
     PriceEntry(PriceKey, u32, PriceEntry),
-    #[doc(hidden)]
     Credit(ScopeId, ResourceId, u32, Box<Credit>),
-    #[doc(hidden)]
     Unsettled(HoldId, Unsettled),
-    #[doc(hidden)]
     Pool(PoolRow),
-    #[doc(hidden)]
     Book(Box<BookRow>),
     /// Of [`RowKey::Hold`].
     Hold(Hold),
@@ -324,7 +309,6 @@ impl State {
             .chain(self.keys_from(KeySlot(0)).map(|(slot, outcome)| Row::Key(slot, outcome)))
     }
 
-    #[doc(hidden)]
     pub fn closed_row(&self, closing: &Closing) -> Row {
         self.holds
             .closed

@@ -80,7 +80,6 @@ impl State {
     }
 
     /// Each cap of an account with its window and the units that it has left, which are negative over the cap.
-    #[doc(hidden)]
     pub fn cap_rooms(
         &self,
         scope: ScopeId,
@@ -93,7 +92,6 @@ impl State {
         })
     }
 
-    #[doc(hidden)]
     pub fn exceptions_at(&self, place: Place) -> Option<&Exceptions> {
         self.quota_at(place)?.exceptions()
     }
@@ -157,12 +155,10 @@ impl State {
     }
 
     /// The lines of a live hold or of a waiter.
-    #[doc(hidden)]
     pub fn lines_named(&self, id: HoldId) -> Option<&[HoldLine]> {
         self.live_hold(id).map(|hold| &hold.lines[..]).or_else(|| Some(&self.waiter(id)?.lines))
     }
 
-    #[doc(hidden)]
     pub fn hold_with_name(&self, path: &Path, text: &str, now: LogTime) -> Result<HoldId, Rejection> {
         let scope = self.scope_at(path).ok_or_else(|| Rejection::UnknownScopes(vec![path.clone()]))?.id;
         self.holds.with_name(HoldName { scope, text: text.into() }, now).ok_or_else(|| {
@@ -177,7 +173,6 @@ impl State {
     }
 
     /// Of a hold that is preempted, or near the end of its run time.
-    #[doc(hidden)]
     pub fn notice_end(&self, id: HoldId) -> Option<LogTime> {
         let of_run = self.job_terms(id).run.filter(|run| run.notice_at.is_none()).map(|run| run.ends_at);
         self.preemptible(id).and_then(|terms| Some(terms.notice?.until)).or(of_run)
@@ -210,7 +205,6 @@ impl State {
 impl Quota {
     /// As [`Quota::ceiling`], at the cluster version of a state: before 14, rollover also raises an override.
     #[inline]
-    #[doc(hidden)]
     pub fn ceiling_in(&self, state: &State, now: LogTime) -> Option<Ceiling> {
         let Ceiling { amount, rule } = self.ceiling(now)?;
         let more =

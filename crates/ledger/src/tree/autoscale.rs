@@ -68,7 +68,6 @@ impl<A: Copy> Autoscale<A> {
 
 impl Autoscale<Decimal> {
     /// Checks what needs neither the resource nor the rest of the policy. `field` is its own name.
-    #[doc(hidden)]
     pub fn check(&self, field: &str) -> Result<(), Malformed> {
         let Self { min, max, up_percent: up, down_percent: down, .. } = *self;
         let is_duration = |ms| (MIN_DURATION_MS..=MAX_DURATION_MS).contains(&ms);

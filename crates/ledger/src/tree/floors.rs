@@ -6,7 +6,6 @@
 
 /// What new versions and sequences must exceed. All are 0 at cluster version 12.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Floors {
     /// For every account: it bounds the numbers of which the ledger has no record, from before version 13 or from the
     /// future that a restore has lost. Never above the other two.

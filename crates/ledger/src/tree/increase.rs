@@ -259,7 +259,6 @@ impl Policy {
 }
 
 impl Quota {
-    #[doc(hidden)]
     pub fn kept_increases(&self) -> impl Iterator<Item = &Increase> {
         self.increases().into_iter().flat_map(|all| &all.kept)
     }
@@ -287,25 +286,21 @@ impl Quota {
     }
 
     #[inline]
-    #[doc(hidden)]
     pub fn open_increase(&self) -> Option<&Increase> {
         self.increases()?.kept.first().filter(|it| it.slot() == Slot::Open)
     }
 
     /// The requests whose raise is in force, also those of caps.
-    #[doc(hidden)]
     pub fn approved_increases(&self) -> impl Iterator<Item = &Increase> {
         self.increases().into_iter().flat_map(Increases::raises)
     }
 
-    #[doc(hidden)]
     pub fn raises_of(&self, target: &IncreaseTarget) -> impl Iterator<Item = Raise> {
         self.approved_increases().filter(move |it| it.target == *target).filter_map(|it| it.approved)
     }
 
     /// The request with the highest raise of the limit. Of two, that is the temporary one.
     #[inline]
-    #[doc(hidden)]
     pub fn approved_increase(&self) -> Option<&Increase> {
         let raises = self.increases()?.raises().filter(|it| it.target == IncreaseTarget::Limit);
         raises.max_by_key(|it| it.approved.map(|raise| raise.amount))
@@ -313,13 +308,11 @@ impl Quota {
 
     /// The highest raise of the limit.
     #[inline]
-    #[doc(hidden)]
     pub fn raise(&self) -> Option<Raise> {
         self.approved_increase()?.approved
     }
 
     /// The highest raise of the limit that is still in force at a time.
-    #[doc(hidden)]
     pub fn raise_at(&self, time: LogTime) -> Option<Amount> {
         let raises =
             self.raises_of(&IncreaseTarget::Limit).filter(|it| it.until.is_none_or(|end| time < end));

@@ -10,7 +10,6 @@ use crate::{Amount, LogTime, Revision, rules};
 
 /// What a quota counts over time.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct Meter {
     /// Of a budget that has a period or was reset.
     pub period: Option<PeriodUse>,
@@ -21,16 +20,12 @@ pub struct Meter {
     /// Whether an event has said that the budget is dry, and it has been so since.
     pub exhausted: bool,
     /// The first recorded spend that the period counts; 0 for none. Earlier lots cannot free it.
-    #[doc(hidden)]
     pub first_spend: Revision,
     /// A period that was taken off the policy. It counts on until its end, in case it is put back.
-    #[doc(hidden)]
     pub suspended: Option<PeriodUse>,
     /// The balance of the last period that did not roll over, if accruals of that period were still to come.
-    #[doc(hidden)]
     pub forfeited: Option<Amount>,
     /// Whether the policy's limit rolls over beneath the active override, which is unlimited.
-    #[doc(hidden)]
     pub keeps_rollover: bool,
 }
 
@@ -420,7 +415,6 @@ impl Quota {
 
 /// An account as limits see it at one time: what readers are shown.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
-#[non_exhaustive]
 pub struct Standing {
     /// In the current period, if there is one.
     pub used: Amount,
@@ -451,7 +445,6 @@ impl Standing {
     }
 
     /// The taken amount and the limit as utilization compares them: since the last top-up.
-    #[doc(hidden)]
     pub fn since_top_up(&self) -> (Amount, Option<Amount>) {
         let since = |amount: Amount| amount.total(amount.units() - self.paid_before);
         (since(self.taken()), self.limit.map(since))
@@ -511,7 +504,6 @@ impl Quota {
 
     /// Its credits in the period that runs at a time.
     #[inline]
-    #[doc(hidden)]
     pub fn credits_at(&self, now: LogTime) -> Option<CreditMeter> {
         let meter = self.credit_meter()?;
         if !self.has_turned(now) {

@@ -121,7 +121,6 @@ pub struct CapUse {
 
 impl Quota {
     /// Each plain cap with the window that runs at a time.
-    #[doc(hidden)]
     pub fn caps_at(&self, now: LogTime) -> impl Iterator<Item = (Cap<Amount>, CapUse)> {
         self.all_caps_at(now).take(self.policy.pacing().caps.len())
     }

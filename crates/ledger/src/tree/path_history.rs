@@ -10,7 +10,6 @@ use crate::Revision;
 
 /// Of the path of one scope and those below it; of the top for the paths of roots. The default has no row.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
-#[non_exhaustive]
 pub struct PathHistory {
     /// The revision that brought the scope to its path, if another may have been there before; otherwise 0.
     pub arrived: Revision,

@@ -118,14 +118,12 @@ impl Policy {
         Self::with_pacing(limit, terms, timing, Pacing::default())
     }
 
-    #[doc(hidden)]
     pub fn with_pacing(limit: Limit, terms: Terms, timing: Timing<Amount>, pacing: Pacing<Amount>) -> Self {
         let says_more = terms != *NO_TERMS || timing != NO_TIMING || !pacing.is_empty();
         Self { limit, terms: says_more.then(|| Arc::new(AllTerms { terms, timing, pacing })) }
     }
 
     #[inline]
-    #[doc(hidden)]
     pub fn pacing(&self) -> &Pacing<Amount> {
         self.terms.as_deref().map_or(&NO_PACING, |all| &all.pacing)
     }
@@ -302,7 +300,6 @@ impl PolicyField {
     ];
 
     /// Every field with its name in the protocol.
-    #[doc(hidden)]
     pub fn named() -> impl Iterator<Item = (Self, &'static str)> {
         Self::WITH_TIMING.into_iter().chain([
             (Self::Caps, "caps"),

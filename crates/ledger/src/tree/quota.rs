@@ -156,7 +156,6 @@ impl Quota {
         Self::restore_metered(policy, lock, live, Meter::default())
     }
 
-    #[doc(hidden)]
     pub fn restore_metered(policy: Policy, lock: Option<Lock>, live: Live, meter: Meter) -> Self {
         let running = Running { live, meter, ..Running::default() };
         Self {
@@ -183,12 +182,10 @@ impl Quota {
     }
 
     #[inline]
-    #[doc(hidden)]
     pub fn cap_uses(&self) -> &[CapUse] {
         self.running.as_deref().map_or(&[], |running| &running.caps)
     }
 
-    #[doc(hidden)]
     pub fn set_cap_uses(&mut self, uses: Box<[CapUse]>) {
         if *uses != *self.cap_uses() {
             self.running.get_or_insert_default().caps = uses;
@@ -197,12 +194,10 @@ impl Quota {
     }
 
     /// The ids of removed caps with their use, in case they are set again within their windows.
-    #[doc(hidden)]
     pub fn retired_caps(&self) -> &[(u64, CapUse)] {
         self.running.as_deref().map_or(&[], |running| &running.retired_caps)
     }
 
-    #[doc(hidden)]
     pub fn set_retired_caps(&mut self, caps: Box<[(u64, CapUse)]>) {
         if *caps != *self.retired_caps() {
             self.running.get_or_insert_default().retired_caps = caps;
@@ -211,12 +206,10 @@ impl Quota {
     }
 
     /// Never empty.
-    #[doc(hidden)]
     pub fn exceptions(&self) -> Option<&Exceptions> {
         self.running.as_deref()?.exceptions.as_deref()
     }
 
-    #[doc(hidden)]
     pub fn set_exceptions(&mut self, exceptions: Exceptions) {
         self.running.get_or_insert_default().exceptions =
             (!exceptions.fields.is_empty()).then(|| exceptions.into());
@@ -225,12 +218,10 @@ impl Quota {
 
     /// As of its last change.
     #[inline]
-    #[doc(hidden)]
     pub fn credit_meter(&self) -> Option<CreditMeter> {
         self.running.as_deref()?.credits.as_deref().copied()
     }
 
-    #[doc(hidden)]
     pub fn set_credit_meter(&mut self, meter: CreditMeter) {
         let credits = &mut self.running.get_or_insert_default().credits;
         if meter == CreditMeter::default() {
@@ -242,12 +233,10 @@ impl Quota {
     }
 
     #[inline]
-    #[doc(hidden)]
     pub fn increases(&self) -> Option<&Increases> {
         self.running.as_deref()?.increases.as_deref()
     }
 
-    #[doc(hidden)]
     pub fn increases_mut(&mut self) -> &mut Increases {
         self.running.get_or_insert_default().increases.get_or_insert_default()
     }
@@ -510,7 +499,6 @@ pub enum Rule {
 
 impl Rule {
     /// Whether it is a rate or a cap, which bounds use beside the limit.
-    #[doc(hidden)]
     pub fn is_pacing(self) -> bool {
         matches!(self, Self::Rate | Self::Cap | Self::LabelCap)
     }

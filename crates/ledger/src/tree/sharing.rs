@@ -100,7 +100,6 @@ impl Sharing<Amount> {
 
 impl Policy {
     #[inline]
-    #[doc(hidden)]
     pub fn sharing(&self) -> &Sharing<Amount> {
         &self.pacing().sharing
     }

@@ -129,7 +129,6 @@ impl Amount {
     /// The nearest total to so many units, at the scale of this one.
     #[inline]
     #[allow(clippy::cast_possible_truncation, reason = "the digits are split into two words")]
-    #[doc(hidden)]
     pub fn total(self, units: i128) -> Self {
         let units = units.clamp(0, MAX_TOTAL).cast_unsigned();
         Self { low: units as u64, high: Self::zero(self.scale()).high | ((units >> 64) as u64) << 8 }
@@ -143,7 +142,6 @@ impl Amount {
 
     /// The sum, as a total.
     #[inline]
-    #[doc(hidden)]
     pub fn plus(self, other: Self) -> Self {
         self.total(self.units() + other.units())
     }

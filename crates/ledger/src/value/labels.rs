@@ -35,7 +35,6 @@ impl Labels {
     }
 
     /// As [`Self::new`], from borrowed text.
-    #[doc(hidden)]
     pub fn from_pairs(field: &str, pairs: &mut [(&str, &str)]) -> Result<Self, Malformed> {
         if pairs.is_empty() {
             return Ok(Self(None));
@@ -69,7 +68,6 @@ impl Labels {
         unpack(self.packed())
     }
 
-    #[doc(hidden)]
     pub fn is_ascii(&self) -> bool {
         self.packed().is_ascii()
     }

@@ -56,7 +56,6 @@ impl Path {
 
     /// Whether cluster version 12 has it.
     #[inline]
-    #[doc(hidden)]
     pub fn is_basic(&self) -> bool {
         self.is_basic
     }
@@ -122,7 +121,6 @@ impl Name {
     }
 
     /// Checks a kind of scope: lower-case letters, digits and '_', beginning with a letter, 1 to 63.
-    #[doc(hidden)]
     pub fn parse_kind(text: &str) -> Result<Self, NameError> {
         let Some(first) = text.chars().next() else {
             return Err(NameError("is empty".into()));
@@ -144,11 +142,6 @@ impl Name {
         &self.0
     }
 
-    /// Whether cluster version 12 has it.
-    #[inline]
-    pub(crate) fn is_basic(&self) -> bool {
-        is_basic_name(self.0.as_bytes())
-    }
 }
 
 impl Borrow<str> for Name {
@@ -313,9 +306,9 @@ mod tests {
             assert!(Name::parse(bad).is_err() && Name::parse_kind(bad).is_err(), "{bad:?} was accepted");
         }
         for extended in ["A", "1a", "_a", "a-b", "nvidia.com/gpu", &"a".repeat(MAX_NAME + 1)] {
-            assert!(!Name::parse(extended).expect(extended).is_basic(), "{extended}");
+            assert!(Name::parse(extended).is_ok() && !is_basic_name(extended.as_bytes()), "{extended}");
             assert!(Name::parse_kind(extended).is_err(), "{extended} is a kind");
         }
-        assert!(Name::parse("gpu_hours2").is_ok_and(|name| name.is_basic()));
+        assert!(is_basic_name(b"gpu_hours2"));
     }
 }

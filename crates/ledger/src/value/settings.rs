@@ -5,7 +5,6 @@
 
 use std::collections::BTreeMap;
 
-use super::version::Version;
 use super::{DAY_MS, Malformed};
 
 /// How much is remembered at most, unless a cluster setting says otherwise: a grant counts 1, a rejection 2, and each 1
@@ -77,19 +76,6 @@ impl Setting {
         Bounds { field, least, default, most }
     }
 
-    /// The first cluster version that has it.
-    #[doc(hidden)]
-    pub const fn since(self) -> Version {
-        match self {
-            Self::HoldLimit
-            | Self::AccrualBatch
-            | Self::BookingHorizon
-            | Self::WaiterLimit
-            | Self::BackfillWindow => 14,
-            Self::CapValues => 15,
-            _ => 13,
-        }
-    }
 
     /// Its name in the protocol.
     pub const fn field(self) -> &'static str {

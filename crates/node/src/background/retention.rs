@@ -13,8 +13,9 @@ use quorate_engine::archive::DESTINATION;
 use quorate_engine::projection;
 use quorate_engine::projection::views::Views;
 use quorate_engine::replica::Written;
+use quorate_ledger::command::Action;
 use quorate_ledger::access::{Identity, SYSTEM};
-use quorate_ledger::{Command, Outcome, Rejection, RequestId, Revision, State};
+use quorate_ledger::{Outcome, Rejection, RequestId, Revision, State};
 use quorate_store::{Batch, Space};
 use tokio::time::{Instant, sleep};
 
@@ -149,7 +150,7 @@ impl Compactor {
         if !is_unrecorded && (many < SOME || many < MANY && !is_long_ago) {
             return Ok(None);
         }
-        let command = Command::CompactEvents(through);
+        let command = Action::CompactEvents(through).into();
         let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());
         let reason = Arc::from("the settings say how long events are kept");
         let id = RequestId::made_at(times.for_request_id(&self.context.state(), SYSTEM), random);

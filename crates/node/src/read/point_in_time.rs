@@ -150,7 +150,6 @@ impl PastStates {
 #[cfg(test)]
 mod tests {
     use quorate_ledger::apply::{Stamp, apply};
-    use quorate_ledger::command::Release;
     use quorate_ledger::{Command, Request, RequestId};
 
     use super::*;
@@ -164,7 +163,7 @@ mod tests {
                 fingerprint: [0; 16],
                 actor: "".into(),
                 reason: "".into(),
-                command: Command::Release(Release::all(1)),
+                command: Command::release(1),
             };
             apply(&mut state, Stamp::from(number), &[request]);
         }

@@ -291,7 +291,6 @@ mod tests {
     use std::collections::VecDeque;
 
     use futures_util::future::BoxFuture;
-    use quorate_ledger::command::Release;
     use quorate_ledger::{Command, Grant, Granted, RequestId};
     use tokio::sync::{Semaphore, oneshot};
 
@@ -299,7 +298,7 @@ mod tests {
     use crate::write;
 
     fn asked(number: u64) -> Arc<Asked> {
-        let (id, command) = (RequestId::made_at(number, 0), Command::Release(Release::all(1)));
+        let (id, command) = (RequestId::made_at(number, 0), Command::release(1));
         let prepared = Prepared::new(id, "".into(), "".into(), command);
         Arc::new(Asked { prepared, effort: 1 })
     }

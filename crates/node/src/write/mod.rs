@@ -38,6 +38,7 @@ use quorate_codec::batch;
 use quorate_codec::batch::Prepared;
 use quorate_engine::raft::Payload;
 use quorate_ledger::Outcome;
+use quorate_ledger::command::{Action, check_served};
 use tokio::sync::mpsc;
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout};
@@ -121,6 +122,9 @@ impl WritePath {
         if let Some(stall) = self.context.local_stall().filter(|_| self.context.raft.is_leader()) {
             return vec![Err(Error::stalled(&stall)); count];
         }
+        if let Some(refusal) = self.version_refusal(&requests) {
+            return vec![Ok(refusal); count];
+        }
         let mut refused = BTreeMap::new();
         let mut left = VecDeque::with_capacity(count);
         let mut looks = LOOKS;
@@ -182,6 +186,17 @@ impl WritePath {
             None => outcomes.next().expect("each has an outcome, or none"),
         };
         (0..count).map(result).collect()
+    }
+
+    /// Below the oldest version that is served, only an upgrade enters the log.
+    fn version_refusal(&self, requests: &[Prepared]) -> Option<Outcome> {
+        let rejection = check_served(self.context.replica.version()).err()?;
+        if let [only] = requests
+            && matches!(only.request.command.action, Action::UpgradeCluster(_))
+        {
+            return None;
+        }
+        Some(Outcome { revision: self.context.state().revision(), replayed: false, verdict: Err(Box::new(rejection)) })
     }
 
     /// Advances log time, by an empty entry if no other is due. Fails unless this node leads.

@@ -11,7 +11,7 @@ use crate::ErrorKind;
 fn request(number: u64, bytes: usize) -> Request {
     let bits = u128::from(number) << 80 | 7 << 76 | 0b10 << 62;
     let id = RequestId::from_bytes(bits.to_be_bytes()).expect("a UUIDv7");
-    let command = Command::Release(quorate_ledger::command::Release::all(1));
+    let command = Command::release(1);
     Request { id, fingerprint: [0; 16], actor: "x".repeat(bytes).into(), reason: "".into(), command }
 }
 

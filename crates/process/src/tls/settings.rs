@@ -20,7 +20,6 @@ pub enum TlsMode {
 /// Certificates, as PEM files that are read again when they change.
 #[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
 #[serde(deny_unknown_fields)]
-#[non_exhaustive]
 pub struct TlsSettings {
     /// Of this node, with its chain.
     pub certificate: PathBuf,
@@ -47,7 +46,6 @@ pub struct TlsSettings {
 
 impl TlsSettings {
     /// Of a server that requires TLS of its clients, and has no peers.
-    #[doc(hidden)]
     pub fn for_clients(certificate: PathBuf, key: PathBuf) -> Self {
         Self {
             certificate,

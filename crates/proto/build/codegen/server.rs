@@ -94,43 +94,23 @@ pub fn shapes(pool: &DescriptorPool, rpcs: &[Rpc]) -> String {
     let results = oneof_fields(pool, "BatchResult", "result");
     let arms = lines(oneof_fields(pool, "BatchCommand", "command"), |command| {
         let variant = camel_case(command.name());
-        let pattern = match type_of(&command).parent_file().name() {
-            "quorate/v1/access.proto" => format!("Command::Access(change) if change.name() == {variant:?}"),
-            "quorate/v1/alert.proto" | "quorate/v1/assignment.proto" => {
-                format!("Command::Automation(change) if change.name() == {variant:?}")
-            }
-            _ => format!("Command::{variant}(_)"),
-        };
         let rpc = rpcs.iter().find(|rpc| matches!(&rpc.kind, Kind::Ledger(field) if *field == command));
         let Some(rpc) = rpc else {
             let has_id = type_of(&command).get_field_by_name("request_id").is_some();
             assert!(!has_id, "the command {variant} has no RPC");
-            return format!("{pattern} => unreachable!(\"clients cannot send it\"),");
+            return format!("{variant:?} => unreachable!(\"clients cannot send it\"),");
         };
         let result = results.iter().find(|result| type_of(result) == rpc.method.output());
         let result =
             result.unwrap_or_else(|| panic!("BatchResult has no field for the response of {variant}"));
         let (result, response) = (camel_case(result.name()), rpc.response());
-        format!("{pattern} => |result| Answer::{result}({response}::from(result).into()),")
+        format!("{variant:?} => |result| Answer::{result}({response}::from(result).into()),")
     });
     format!(
         "/// How a command of a batch is answered.
         #[allow(clippy::useless_conversion)]
-        pub(super) fn shape(command: &Command) -> Shape {{ match command {{
-            {arms}Command::Keyed(keyed) => shape(keyed.command()),
-            Command::ByHoldKey(by_key) => shape(by_key.command()),
-            Command::Forced(forced) => shape(forced.command()),
-            Command::Conditional(conditional) => shape(&conditional.command),
-            Command::ApplyWithGrants(command) => shape(command.plan()),
-            Command::Access(_) | Command::Automation(_) => unreachable!(\"each has its RPC\"),
-                Command::CommitAndClose(commit) => shape(&Command::Commit(quorate_ledger::command::Commit::all(commit.hold))),
-                Command::CommitActual(commit) => shape(&Command::Commit(quorate_ledger::command::Commit::all(commit.hold))),
-                Command::DeleteIdleScope(path) => shape(&Command::DeleteScope(quorate_ledger::command::DeleteScope {{ path: path.clone(), recursive: false }})),
-                Command::AddDiscount(discount) => shape(&Command::AddCredit(discount.clone())),
-                Command::PatchScope(patch) => shape(&Command::UpdateScope(patch.update.clone())),
-                Command::ReserveBooked(booked) => shape(&Command::Reserve(booked.reserve.clone())),
-                Command::ReserveShared(shared) => shape(&Command::Reserve(shared.reserve.clone())),
-                Command::Batch(_) => unreachable!(\"a batch is no part of a batch\"),
+        pub(super) fn shape(command: &Command) -> Shape {{ match command.action.verb() {{
+            {arms}_ => unreachable!(\"a batch is no part of a batch\"),
         }} }}\n"
     )
 }

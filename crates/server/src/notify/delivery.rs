@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use quorate_base::panics::{Isolated, isolate};
 use quorate_codec::automation::encode_notification;
-use quorate_ledger::command::AutomationChange;
-use quorate_ledger::{Command, Revision};
+use quorate_ledger::command::{Action, AutomationChange};
+use quorate_ledger::{Revision};
 use quorate_node::Node;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
@@ -206,7 +206,7 @@ impl Delivery<'_> {
         let name = &self.channel.name;
         while self.node.is_leader() && self.oldest().is_some_and(|oldest| oldest <= through) {
             let change = AutomationChange::AdvanceChannel { channel: name.clone(), through };
-            let outcome = self.node.decide_own(Command::Automation(Box::new(change))).await;
+            let outcome = self.node.decide_own(Action::Automation(Box::new(change)).into()).await;
             match outcome.map(|outcome| outcome.verdict) {
                 Some(Ok(_)) => return,
                 Some(Err(rejection)) => {

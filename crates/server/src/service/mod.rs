@@ -37,7 +37,6 @@ use std::time::Duration;
 use quorate_base::panics::Isolated;
 use quorate_config::envoy::EnvoySettings;
 use quorate_ledger::LogTime;
-use quorate_ledger::command::EXTENDED_SINCE;
 use quorate_node::Node;
 use tokio::time::Instant;
 
@@ -131,10 +130,7 @@ impl Service {
     }
 
     async fn answer<Q: Query>(&self, caller: &Caller, mut query: Q) -> Result<Q::Response, Failure> {
-        let mut as_sent = call::normalize::text::query(&mut query);
-        if let Some(exact) = as_sent.take_if(|_| self.node.state().version() < EXTENDED_SINCE) {
-            query = exact;
-        }
+        let as_sent = call::normalize::text::query(&mut query);
         let response = self.answer_authorized(caller, query).await?;
         match as_sent {
             Some(query) if Q::is_empty_page(&response) && caller.sight.confined().is_none() => {

@@ -29,7 +29,6 @@ impl RocksStore {
     ///
     /// The log is then a prefix of what was written, so it may end before the state. An ordinary open goes on refusing
     /// the directory until the first synced write to this log, by which the caller accepts the loss.
-    #[doc(hidden)]
     pub fn salvage(&self) -> Result<(Opened, Option<String>), StoreError> {
         self.open_with(OnLoss::Salvage)
     }

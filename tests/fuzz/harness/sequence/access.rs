@@ -2,11 +2,10 @@
 
 use std::sync::Arc;
 
-use quorate::ledger::access::{
-    AccessChange, Assignment, Identity, NewKey, Permissions, PlanWithGrants, PrincipalName, credential_of,
-};
-use quorate::ledger::command::Plan;
-use quorate::ledger::{Command, LogTime, State};
+use quorate_ledger::command::{AccessChange, Assignment, NewKey, PlanWithGrants};
+use quorate_ledger::access::{Identity, Permissions, PrincipalName, credential_of};
+use quorate_ledger::command::Plan;
+use quorate_ledger::{Command, LogTime, State};
 
 use super::source::Source;
 use super::steps::{PATHS, name, path, span};

@@ -1,9 +1,9 @@
 //! Whether what is admitted leaves the room of bookings, by adding up all bookings and holds.
 
 use ethnum::I256;
-use quorate::ledger::calendar::Window;
-use quorate::ledger::hold::HoldLine;
-use quorate::ledger::{Body, Event, HoldId, LogTime, ResourceId, ScopeId, State};
+use quorate_ledger::value::Window;
+use quorate_ledger::hold::HoldLine;
+use quorate_ledger::{Body, Event, HoldId, LogTime, ResourceId, ScopeId, State};
 use quorate_ledger::tree::DEFAULT_NOTICE_MS;
 
 use super::exact::Exact;
@@ -63,7 +63,7 @@ fn departure(state: &State, hold: HoldId, line: &HoldLine) -> Option<LogTime> {
 fn check_room(state: &State, scope: ScopeId, resource: ResourceId, time: LogTime, event: &Event) {
     let quota =
         state.scope(scope).quota(resource).filter(|quota| quota.is_enforced() && quota.schedule().is_empty());
-    let Some(limit) = quota.and_then(quorate::ledger::Quota::effective) else {
+    let Some(limit) = quota.and_then(quorate_ledger::Quota::effective) else {
         return;
     };
     let is_here = |at: ScopeId, of: ResourceId| of == resource && state.is_within(at, scope);

@@ -1,7 +1,7 @@
 //! Figures as integers of 18 decimals, in which sums of totals keep all their digits.
 
 use ethnum::I256;
-use quorate::ledger::Amount;
+use quorate_ledger::Amount;
 use rust_decimal::Decimal;
 
 pub trait Exact {

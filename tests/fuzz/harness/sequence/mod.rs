@@ -20,10 +20,12 @@ mod steps;
 
 use std::ops::Range;
 
-use quorate::codec::{batch, keys, rows};
-use quorate::ledger::apply::{RefusedClock, Stamp};
-use quorate::ledger::rows::Row;
-use quorate::ledger::{Command, Request, RequestId, ResourceId, State, apply, preview};
+use quorate_codec::batch;
+use quorate_codec::{keys, rows};
+use quorate_ledger::apply::{RefusedClock, Stamp};
+use quorate_ledger::state::Row;
+use quorate_ledger::{Command, Request, RequestId, ResourceId, State, preview};
+use quorate_ledger::apply::apply;
 
 use self::check::Follower;
 use self::source::Source;

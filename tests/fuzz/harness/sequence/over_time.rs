@@ -1,14 +1,12 @@
 //! The commands of cluster version 13 out of bytes: spends, periods, rates, prices and bookings.
 
-use quorate::ledger::Command;
-use quorate::ledger::calendar::{Anchor, Every, Zone};
-use quorate::ledger::command::{
-    Consume, CreateBooking, Forced, HoldAmount, Line, Mode, NewLimit, NewPolicy, Refund, Repeat, Reserve,
-    ReserveBooked, ResetQuota, SetPrice,
-};
-use quorate::ledger::hold::Tags;
-use quorate::ledger::timing::{Rate, Timing};
-use quorate::ledger::version::{NEWEST, UpgradeCluster, Version};
+use quorate_ledger::Command;
+use quorate_ledger::value::{Anchor, Every, Zone};
+use quorate_ledger::command::{Consume, CreateBooking, Forced, HoldAmount, Line, Mode, NewLimit, NewPolicy, Refund, Repeat, Reserve, ReserveBooked, ResetQuota, SetPrice};
+use quorate_ledger::hold::Tags;
+use quorate_ledger::tree::{Rate, Timing};
+use quorate_ledger::value::version::{NEWEST, Version};
+use quorate_ledger::command::UpgradeCluster;
 use rust_decimal::Decimal;
 
 use super::source::Source;

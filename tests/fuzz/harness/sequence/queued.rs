@@ -1,6 +1,6 @@
 //! The invariants of waiters and victims.
 
-use quorate::ledger::{Body, Event, LogTime, State};
+use quorate_ledger::{Body, Event, LogTime, State};
 use quorate_ledger::event::{QueueChange, WaitEnd};
 
 /// Whether an event is the grant of a waiter.

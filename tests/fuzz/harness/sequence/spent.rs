@@ -3,9 +3,9 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ethnum::I256;
-use quorate::ledger::billing::Charged;
-use quorate::ledger::hold::HoldLine;
-use quorate::ledger::{Body, Event, ResourceId, ResourceKind, ScopeId, State};
+use quorate_ledger::money::Charged;
+use quorate_ledger::hold::HoldLine;
+use quorate_ledger::{Body, Event, ResourceId, ResourceKind, ScopeId, State};
 
 use super::exact::Exact;
 use super::over_time::SINCE;

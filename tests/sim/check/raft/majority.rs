@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use bytes::Bytes;
-use quorate::raft::types::NodeId;
+use quorate_engine::raft::types::NodeId;
 
 use super::{Look, Raft};
 use crate::check::Verdict;

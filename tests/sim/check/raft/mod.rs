@@ -7,11 +7,11 @@ use std::fmt::Display;
 
 use bytes::Bytes;
 use openraft::EntryPayload;
-use quorate::codec::{keys, local};
-use quorate::raft::types::{LogId, NodeId, Vote};
-use quorate::raft::wire;
-use quorate::store::Space;
-use quorate::store::simulated::Disk;
+use quorate_codec::{keys, local};
+use quorate_engine::raft::types::{LogId, NodeId, Vote};
+use quorate_engine::raft::wire;
+use quorate_store::Space;
+use quorate_store::simulated::Disk;
 use serde::de::DeserializeOwned;
 
 use super::Verdict;

@@ -1,7 +1,7 @@
 //! The checks fail when they should, and only then.
 
 use openraft::vote::RaftLeaderId as _;
-use quorate::raft::TypeConfig;
+use quorate_engine::raft::TypeConfig;
 
 use super::*;
 

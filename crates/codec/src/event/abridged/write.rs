@@ -61,14 +61,12 @@ impl AbridgedEntry {
     }
 
     /// In an epoch whose hold ids exceed their revisions by so much.
-    #[doc(hidden)]
     pub fn with_hold_offset(mut self, offset: u64) -> Self {
         self.known.hold_offset = offset;
         self
     }
 
     /// In the format of a cluster version.
-    #[doc(hidden)]
     pub fn at_version(mut self, version: Version) -> Self {
         self.known.has_trailers = version >= TRAILERS_SINCE;
         self
@@ -136,7 +134,7 @@ impl Known {
         asked: &Unwritten<'_>,
     ) -> Option<()> {
         let has_trailer =
-            || !timed::has_no_annotations(&event.body) || matches!(event.cause, Cause::Keyed(_));
+            || !timed::has_no_annotations(&event.details) || matches!(event.cause, Cause::Keyed(_));
         if event.part.is_some() || !is_usual(&event.body) || !self.has_trailers && has_trailer() {
             return None;
         }
@@ -216,7 +214,7 @@ impl Known {
 fn is_usual(body: &Body) -> bool {
     use Body::{Committed, Expired, Rejected, Released, Renewed, Reserved, Resized};
     matches!(
-        body.plain(),
+        body,
         Reserved(_)
             | Committed { .. }
             | Released { .. }
@@ -256,7 +254,7 @@ fn write_command(bytes: &mut Writer<'_>, command: &[u8], last: Option<&Touched>)
 }
 
 fn write_body(bytes: &mut Writer<'_>, event: &Event, hold_offset: u64) -> Option<()> {
-    let Body::Reserved(reserved) = write::unwrapped(&event.body) else {
+    let (Body::Reserved(reserved), false) = (&event.body, event.details.has_hold_terms()) else {
         bytes.varint(0);
         write::write_body(bytes, event);
         return Some(());

@@ -10,8 +10,8 @@ use quorate_codec::event::Recorded;
 use quorate_codec::{batch, block, keys, local};
 use quorate_config as config;
 use quorate_config::StartArgs;
-use quorate_ledger::command::CreateScope;
-use quorate_ledger::{Command, Path, Request, RequestId, Stamp, State};
+use quorate_ledger::command::{Action, CreateScope};
+use quorate_ledger::{Path, Request, RequestId, Stamp, State};
 use quorate_store::{Batch, Space, Store as _};
 
 use super::*;
@@ -42,7 +42,7 @@ fn request_id(index: u64) -> RequestId {
 
 fn payload(index: u64, scope: &str, copies: usize) -> Payload {
     let create = CreateScope::new(Path::parse(scope).expect("a path"), None, Default::default(), None, None);
-    let command = Command::CreateScope(create.expect("a scope"));
+    let command = Action::CreateScope(create.expect("a scope")).into();
     let (id, fingerprint) = (request_id(index), batch::fingerprint(&command));
     let request = Request { id, fingerprint, actor: "alice".into(), reason: "".into(), command };
     Payload(batch::pack(batch::encode(&Stamp::from(START + index), &vec![request; copies])))

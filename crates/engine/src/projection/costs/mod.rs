@@ -39,10 +39,8 @@ use quorate_proto::v1;
 use quorate_store::Space;
 
 use self::event::CostEvent;
-#[doc(hidden)]
 pub use self::figures::Figures;
 use self::lines::Article;
-#[doc(hidden)]
 pub use self::report::Entry;
 pub use self::report::{Group, Grouping, Report};
 use super::upkeep::Upkeep;

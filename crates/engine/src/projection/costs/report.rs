@@ -19,7 +19,6 @@ use crate::projection::views::Views;
 
 /// What a row of a report is.
 #[derive(Debug, Clone, PartialEq, Eq)]
-#[non_exhaustive]
 pub enum Grouping {
     /// A child of the scope, or the scope itself.
     Scope,
@@ -85,7 +84,6 @@ impl<'a> Report<'a> {
     }
 
     /// A time, rounded down to the minute, or to the hour or day where sums are rolled up.
-    #[doc(hidden)]
     pub fn rounded(&self, time: LogTime) -> Result<LogTime, ProjectionError> {
         Ok(index::bucket(
             &Views::new(self.store, ABOUT).message(&[CURSOR])?.unwrap_or_default(),
@@ -115,7 +113,6 @@ impl<'a> Report<'a> {
         Ok(self.exact_sums(by, span)?.into_iter().map(|(group, sum)| (group, sum.approximate())).collect())
     }
 
-    #[doc(hidden)]
     pub fn exact_sums(
         &self,
         by: &Grouping,
@@ -131,7 +128,6 @@ impl<'a> Report<'a> {
 
     /// Visits the sums of a span in one snapshot, in no order. They may lack all tags but those in `by`. `next_cut` gives
     /// the end of the report's day or month with a time.
-    #[doc(hidden)]
     pub fn fold<T: Default>(
         &self,
         (from, to): (LogTime, LogTime),

@@ -80,7 +80,6 @@ pub enum Subject {
 }
 
 impl Subject {
-    #[doc(hidden)]
     pub fn hold(&self) -> Option<HoldId> {
         match self {
             Self::Hold(hold) => Some(*hold),

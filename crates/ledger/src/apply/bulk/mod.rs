@@ -13,8 +13,8 @@ use quorate_base::planted::{Bug, planted};
 
 use super::{Asked, Cost, Recorder};
 use crate::command::{
-    AccessChange, Action, ApplyAndPrune, ApplyTemplate, AutomationChange, CancelSchedule, CreateScope,
-    Document, MAX_BATCH, NewLimit, NewPolicy, Operation, Plan, PlannedScope, SetQuota, UpdateResource,
+    AccessChange, Action, ApplyTemplate, AutomationChange, CancelSchedule, CreateScope,
+    MAX_BATCH, NewLimit, NewPolicy, Plan, PlannedScope, SetQuota, UpdateResource,
     UpdateScope,
 };
 use crate::decide::permit::Permit;
@@ -53,7 +53,7 @@ pub(crate) enum Carried {
 impl Recorder<'_> {
     /// Folds at most `most` parts, or none. Only a dry run on a copy of the state may have more than a batch.
     pub(crate) fn parts(&mut self, asked: &Asked<'_>, most: usize) -> Result<Carried, Rejection> {
-        let (savepoint, Operation { action, force, .. }) = (self.state.savepoint(), asked.operation);
+        let (savepoint, &Command { ref action, force, .. }) = (self.state.savepoint(), &asked.request.command);
         let mut parts = Parts {
             actor: &self.state.plain_actor(&asked.request.actor),
             state: self.state,
@@ -72,12 +72,12 @@ impl Recorder<'_> {
         };
         let mut version = 0;
         let done = match action {
-            Action::Batch(batch) => parts.batch(batch),
+            Action::Batch(batch) => parts.batch(batch.commands()),
             Action::ExtendBooking(command) => parts.extension(command),
             Action::Reclaim(command) => decide::pool::reclaim::after_cut(parts.context(), command)
                 .map(|notices| notices.into_iter().for_each(|notice| parts.fold(notice))),
             Action::ApplyTemplate(command) => parts.template(command, &[]).map(|present| version = present),
-            Action::ApplyPlan(document) => parts.document(document),
+            Action::ApplyPlan(plan) => parts.document(plan),
             _ => unreachable!("the others have no parts"),
         };
         let done = done.and_then(|()| parts.check_places());
@@ -133,21 +133,24 @@ impl Parts<'_> {
         Context { state: self.state, now, actor, signed, places_later: self.is_document && !force, force }
     }
 
-    fn run<'o>(&mut self, operation: impl Into<Operation<'o>>) -> Done {
-        let operation = &operation.into();
+    fn act(&mut self, action: Action) -> Done {
+        self.run(&action.into())
+    }
+
+    fn run(&mut self, command: &Command) -> Done {
         // The parts before may have changed the grants. Only a change of a document needs a permission, but its
         // grants are checked before the key in them is looked for.
-        let is_checked_first = !self.is_document || matches!(operation.action, Action::Access(_));
+        let is_checked_first = !self.is_document || matches!(command.action, Action::Access(_));
         if is_checked_first {
-            self.permit(|may| may.operation(operation))?;
+            self.permit(|may| may.command(command))?;
         }
-        let decision = decide::operation(self.context(), operation)?;
+        let decision = decide::command(self.context(), command)?;
         // A document has no part for what is so already; a batch has one for every command.
         if self.is_document && matches!(decision.body, Body::Unchanged { .. }) {
             return Ok(());
         }
         if !is_checked_first {
-            self.permit(|may| may.operation(operation))?;
+            self.permit(|may| may.command(command))?;
         }
         self.permit(|may| may.decision(&decision))?;
         // The patch follows the whole request, so it would undo later commands of a batch.
@@ -175,7 +178,7 @@ impl Parts<'_> {
             };
             self.touched += self.state.subtree(*scope).map(|scope| 1 + renumbered(scope)).sum::<usize>() - 1;
         }
-        if matches!(operation.cost(), Cost::Ledger) && self.most == MAX_BATCH {
+        if matches!(command.cost(), Cost::Ledger) && self.most == MAX_BATCH {
             self.touched += (self.state.scope_count() + self.state.holds.len()) / VISITS_PER_TOUCH;
         }
         self.check_touched()?;
@@ -201,15 +204,17 @@ impl Parts<'_> {
         asker.map_or(Ok(()), |asker| check(asker.permit(self.state, self.now)?))
     }
 
-    fn document(&mut self, document: Document<'_>) -> Done {
-        document.prune.iter().try_for_each(|command| self.prune(command))?;
-        self.plan(document.plan)?;
-        for (named, rule) in document.rules.iter().cloned() {
-            self.run(Action::Automation(&AutomationChange::PutRule(named, rule)))?;
+    fn document(&mut self, plan: &Plan) -> Done {
+        if plan.prune {
+            prune::deletions(self.context(), plan)?.iter().try_for_each(|deletion| self.run(deletion))?;
         }
-        self.supplement(document.supplement)?;
-        let mut grants = document.grants.iter().cloned().map(AccessChange::Grant);
-        grants.try_for_each(|grant| self.run(Action::Access(&grant)))
+        self.plan(plan)?;
+        for (named, rule) in plan.rules.iter().cloned() {
+            self.act(Action::Automation(Box::new(AutomationChange::PutRule(named, rule))))?;
+        }
+        self.supplement(plan)?;
+        let mut grants = plan.grants.iter().cloned().map(AccessChange::Grant);
+        grants.try_for_each(|grant| self.act(Action::Access(Box::new(grant))))
     }
 
     /// A dry run of a large plan is never logged, so it is strict at every version.
@@ -238,13 +243,8 @@ impl Parts<'_> {
         Err(malformed("plan", problem))
     }
 
-    fn prune(&mut self, command: &ApplyAndPrune) -> Done {
-        prune::deletions(self.context(), command)?
-            .iter()
-            .try_for_each(|deletion| self.run(deletion.operation()))
-    }
 
-    fn fold(&mut self, mut decision: Decision) {
+    fn fold(&mut self, decision: Decision) {
         match &decision.body {
             Body::QuotaSet { scope, resource, policy, previous, .. } => {
                 let previous = previous.as_ref().filter(|old| old.period_length() == policy.period_length());
@@ -268,7 +268,7 @@ impl Parts<'_> {
         // That it is a part is known before it is folded; its place is filled in at the end.
         let part = Some(Part { index: 0, of: 0 });
         let mut recorder = Recorder::new(self.state, self.now, &mut self.events);
-        recorder.record_as(self.cause.clone(), part, &mut decision);
+        recorder.record_as(self.cause.clone(), part, decision);
     }
 
     fn check_places(&mut self) -> Done {
@@ -284,9 +284,9 @@ impl Parts<'_> {
 
     fn batch(&mut self, batch: &[Command]) -> Done {
         for (index, command) in (0..).zip(batch) {
-            self.run(command.operation()).map_err(|rejection| Rejection::PartFailed {
+            self.run(command).map_err(|rejection| Rejection::PartFailed {
                 index,
-                command: Arc::from(command.verb()),
+                command: Arc::from(command.action.verb()),
                 rejection: Box::new(rejection),
             })?;
         }
@@ -416,7 +416,7 @@ impl Parts<'_> {
             effective_at: None,
             if_version: None,
         };
-        self.run(Action::SetQuota(&command))
+        self.act(Action::SetQuota(Box::new(command)))
     }
 
     /// Ends a loan that the new policy of one side cannot carry. Returns the other side with its lasting policy.
@@ -424,7 +424,7 @@ impl Parts<'_> {
         let other = if loan.from == side { loan.to } else { loan.from };
         let declared = self.state.declared_policy(self.state.scope(other), loan.resource);
         let declared = declared.expect("a loan keeps the quotas of its sides").into_owned();
-        self.run(Action::CancelSchedule(&CancelSchedule {
+        self.act(Action::CancelSchedule(CancelSchedule {
             scope: self.state.scope(side).path.clone(),
             resource: self.state.resource(loan.resource).name.clone(),
             id: loan.id,
@@ -438,7 +438,7 @@ impl Parts<'_> {
             self.planned_resource(resource)?;
         }
         for (position, template) in plan.templates.iter().enumerate() {
-            self.run(Action::PutTemplate(template))
+            self.act(Action::PutTemplate(template.clone()))
                 .map_err(|rejection| within(rejection, &format!("plan.templates[{position}].")))?;
         }
         let mut order: Vec<usize> = (0..plan.scopes.len()).collect();
@@ -484,9 +484,9 @@ impl Parts<'_> {
             Some(present) if can_rise && present.decimals > planned.decimals => Ok(()),
             Some(_) if can_rise => {
                 let update = UpdateResource::new(planned.name.clone(), planned.decimals.into());
-                self.run(Action::UpdateResource(&update.map_err(Rejection::Malformed)?))
+                self.act(Action::UpdateResource(update.map_err(Rejection::Malformed)?))
             }
-            _ => self.run(Action::RegisterResource(planned)),
+            _ => self.act(Action::RegisterResource(planned.clone())),
         }
     }
 
@@ -502,7 +502,7 @@ impl Parts<'_> {
     fn planned_scope(&mut self, planned: &PlannedScope) -> Done {
         let PlannedScope { path, kind, labels, schema, child_policy, .. } = planned;
         let Some(scope) = self.state.scope_at(path) else {
-            return self.run(Action::CreateScope(&CreateScope {
+            return self.act(Action::CreateScope(CreateScope {
                 path: path.clone(),
                 kind: kind.clone(),
                 labels: labels.clone().unwrap_or_default(),
@@ -520,10 +520,11 @@ impl Parts<'_> {
         let update = UpdateScope {
             path: path.clone(),
             labels: labels.clone(),
+            patch: None,
             schema: schema.clone(),
             child_policy: *child_policy,
         };
-        self.run(Action::UpdateScope(&update, None))
+        self.act(Action::UpdateScope(update))
     }
 }
 

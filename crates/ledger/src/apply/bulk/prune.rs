@@ -4,7 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_base::reason;
 
-use crate::command::{ApplyAndPrune, DeleteQuota, DeleteScope, PlannedScope, PutTemplate};
+use crate::command::{Action, DeleteQuota, DeleteScope, Plan, PlannedScope, PutTemplate};
 use crate::decide::{self, Context};
 use crate::{Command, Name, Rejection, Scope, State};
 
@@ -12,8 +12,8 @@ use crate::{Command, Name, Rejection, Scope, State};
 const MOST_NAMED: usize = 32;
 
 /// The deletions that a plan implies, or everything that is in their way.
-pub(crate) fn deletions(cx: Context<'_>, command: &ApplyAndPrune) -> Result<Vec<Command>, Rejection> {
-    unobstructed(cx, unnamed(cx.state, command))
+pub(crate) fn deletions(cx: Context<'_>, plan: &Plan) -> Result<Vec<Command>, Rejection> {
+    unobstructed(cx, unnamed(cx.state, plan))
 }
 
 pub(crate) fn unobstructed(cx: Context<'_>, deletions: Vec<Command>) -> Result<Vec<Command>, Rejection> {
@@ -28,14 +28,14 @@ pub(crate) fn unobstructed(cx: Context<'_>, deletions: Vec<Command>) -> Result<V
     Err(Rejection::PreconditionFailed { reason: reason::CANNOT_PRUNE.into(), violations })
 }
 
-fn unnamed(state: &State, ApplyAndPrune { plan, keep_unnamed }: &ApplyAndPrune) -> Vec<Command> {
+fn unnamed(state: &State, plan: &Plan) -> Vec<Command> {
     let named: BTreeSet<&str> = plan.scopes.iter().map(|scope| scope.path.as_str()).collect();
     let ancestors: BTreeSet<&str> =
         named.iter().flat_map(|path| path.match_indices('/').map(|(end, _)| &path[..end])).collect();
     let templates: BTreeMap<&Name, &PutTemplate> =
         plan.templates.iter().map(|template| (&template.name, template)).collect();
     let mut deletions = Vec::new();
-    for planned in plan.scopes.iter().filter(|planned| !keep_unnamed.contains(&planned.path)) {
+    for planned in plan.scopes.iter().filter(|planned| !plan.keep_unnamed.contains(&planned.path)) {
         let Some(scope) = state.scope_at(&planned.path) else { continue };
         delete_quotas(state, scope, &wanted(state, &templates, planned), &mut deletions);
         let mut parents = vec![scope];
@@ -51,7 +51,7 @@ fn unnamed(state: &State, ApplyAndPrune { plan, keep_unnamed }: &ApplyAndPrune) 
                 {
                     // No plan can name the children that a parent makes by itself.
                     let delete = DeleteScope { path: child.path.clone(), recursive: true };
-                    deletions.push(Command::DeleteScope(delete));
+                    deletions.push(Action::DeleteScope(delete).into());
                 }
             }
         }
@@ -83,18 +83,18 @@ fn delete_quotas(state: &State, scope: &Scope, wanted: &BTreeSet<&Name>, deletio
     let resources = quotas.map(|account| &state.resource(account.resource).name);
     deletions.extend(resources.filter(|resource| !wanted.contains(resource)).map(|resource| {
         let (scope, resource) = (scope.path.clone(), resource.clone());
-        Command::DeleteQuota(DeleteQuota { scope, resource, if_version: None })
+        Command::from(Action::DeleteQuota(DeleteQuota { scope, resource, if_version: None }))
     }));
 }
 
 /// Why a deletion is refused. Any other rejection is reported when the deletion is carried out.
 fn obstacle(cx: Context<'_>, deletion: &Command) -> Option<String> {
-    let what = match deletion {
-        Command::DeleteQuota(quota) => format!("quota {} {}", quota.scope, quota.resource),
-        Command::DeleteScope(scope) => format!("scope {}", scope.path),
+    let what = match &deletion.action {
+        Action::DeleteQuota(quota) => format!("quota {} {}", quota.scope, quota.resource),
+        Action::DeleteScope(scope) => format!("scope {}", scope.path),
         _ => return None,
     };
-    let why = match decide::unguarded(cx, &deletion.operation().action).err() {
+    let why = match decide::unguarded(cx, &deletion.action).err() {
         Some(Rejection::InUse(taken)) => {
             let resources: Vec<&str> = taken.iter().map(|taken| taken.quota.resource.as_str()).collect();
             format!("it has {} in use; release that", resources.join(", "))
@@ -114,11 +114,11 @@ fn lock_in(state: &State, deletion: &Command) -> Option<String> {
         scope.quota(resource)?.lock.as_ref()?;
         Some(format!("{} {}", scope.path, state.resource(resource).name))
     };
-    match deletion {
-        Command::DeleteQuota(quota) => {
+    match &deletion.action {
+        Action::DeleteQuota(quota) => {
             locked(state.scope_at(&quota.scope)?, state.resource_id(&quota.resource)?)
         }
-        Command::DeleteScope(top) => state
+        Action::DeleteScope(top) => state
             .subtree(state.scope_at(&top.path)?.id)
             .find_map(|scope| scope.accounts().iter().find_map(|account| locked(scope, account.resource))),
         _ => None,

@@ -4,19 +4,19 @@ use std::cmp::Ordering;
 
 use super::{Done, Parts, prune, within};
 use crate::access::Permission;
-use crate::command::{Action, DeleteQuota, SetPrice, Supplement};
+use crate::command::{Action, DeleteQuota, Plan, SetPrice};
 use crate::decide::price::check_form;
 use crate::decide::quota::place::{check_where_it_is, exceeded_limits};
 use crate::money::{PriceKey, step_at};
-use crate::{Command, Name, Path, QuotaName, Rejection, ResourceId, ScopeId};
+use crate::{Name, Path, QuotaName, Rejection, ResourceId, ScopeId};
 
 impl Parts<'_> {
-    pub(super) fn supplement(&mut self, supplement: &Supplement) -> Done {
-        for quota in &supplement.oversubscribed {
+    pub(super) fn supplement(&mut self, plan: &Plan) -> Done {
+        for quota in &plan.oversubscribed {
             self.oversubscribed.insert((self.scope_at(&quota.scope)?, self.resource_id(&quota.resource)?));
         }
-        supplement.absent.iter().try_for_each(|quota| self.keep_absent(quota))?;
-        supplement.prices.iter().enumerate().try_for_each(|(at, price)| {
+        plan.absent.iter().try_for_each(|quota| self.keep_absent(quota))?;
+        plan.prices.iter().enumerate().try_for_each(|(at, price)| {
             self.price(price).map_err(|rejection| within(rejection, &format!("plan.prices[{at}].")))
         })
     }
@@ -36,7 +36,7 @@ impl Parts<'_> {
         if current == price.unit_price() && check_form(self.context(), price, key).is_ok() {
             return Ok(());
         }
-        self.run(Action::SetPrice(price))
+        self.act(Action::SetPrice(Box::new(price.clone())))
     }
 
     fn keep_absent(&mut self, quota: &QuotaName) -> Done {
@@ -47,8 +47,8 @@ impl Parts<'_> {
                 resource: quota.resource.clone(),
                 if_version: None,
             };
-            let deletions = prune::unobstructed(self.context(), vec![Command::DeleteQuota(delete)])?;
-            deletions.iter().try_for_each(|deletion| self.run(deletion.operation()))?;
+            let deletions = prune::unobstructed(self.context(), vec![Action::DeleteQuota(delete).into()])?;
+            deletions.iter().try_for_each(|deletion| self.run(deletion))?;
         }
         if let Some(decision) = self.state.exemption(self.state.scope(scope), resource) {
             self.permit(|may| may.quota(&quota.scope))?;

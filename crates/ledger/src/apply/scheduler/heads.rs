@@ -224,8 +224,8 @@ impl Run<'_> {
 
     /// A request that does not queue is decided at once, so the waiters that it overtook get their heads afterwards.
     pub(super) fn appoint_after_grants(&mut self, first: usize) {
-        let granted = self.events[first..].iter().filter_map(|event| match event.flat().body {
-            Body::Reserved(reserved) => Some((reserved.hold, event.flat().scheduling.priority)),
+        let granted = self.events[first..].iter().filter_map(|event| match &event.body {
+            Body::Reserved(reserved) => Some((reserved.hold, event.details.scheduling.priority)),
             Body::Resized { hold, .. } | Body::Committed { hold, after: Some(_), .. } => Some((*hold, 0)),
             _ => None,
         });

@@ -30,6 +30,8 @@ const REPEAT_BUDGET: usize = ENTRY_BUDGET / 8 * 7;
 
 fn may_invalidate_waiters(event: &Event) -> bool {
     match &event.body {
+        // Stored logs were decided without these. A waiter that they invalidate is rejected when it is next examined.
+        _ if !event.details.is_empty() => false,
         Body::QuotaSet { policy, .. } => policy.terms().max_ttl_ms.or(policy.sharing().max_run_ms).is_some(),
         body => matches!(body, Body::AccessChanged(_) | Body::ScopeMoved { .. } | Body::QuotaDeleted { .. }),
     }
@@ -37,7 +39,7 @@ fn may_invalidate_waiters(event: &Event) -> bool {
 
 fn preempted_grants(events: &[Event]) -> impl Iterator<Item = HoldId> {
     let mut granted = BTreeSet::new();
-    events.iter().filter_map(move |event| match event.flat().body {
+    events.iter().filter_map(move |event| match &event.body {
         Body::Reserved(it) => {
             granted.insert(it.hold);
             None
@@ -252,7 +254,7 @@ impl Run<'_> {
     }
 
     fn start(&mut self, waiter: &Waiter, decision: Decision) -> Examined {
-        let lines = &waiter.choices()[decision.job.as_ref().map_or(0, |job| job.alternative.into())];
+        let lines = &waiter.choices()[decision.details.job.map_or(0, |job| job.alternative.into())];
         if self.overtakes(waiter, &self.state.tree.undrawn(lines, waiter.terms.draw)) {
             return Examined::Changed;
         }

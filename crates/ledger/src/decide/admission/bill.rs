@@ -7,6 +7,7 @@ use super::charge::{self, Admission, Change};
 use super::overflow::uncountable;
 use super::run_cost::{self, RunCost};
 use super::{LineChange, Step};
+use crate::event::EventDetails;
 use crate::decide::price::check_priced;
 use crate::decide::{Context, Decided, admission, lease, legacy, settle};
 use crate::event::ItemizedCost;
@@ -425,7 +426,7 @@ pub(crate) fn accrue(cx: Context<'_>, hold: &PackedHold, due: LogTime) -> Decide
     let step = &mut Step { accrues_until: Some(due), run_cost, ..Step::keeping(cx.state, hold) };
     let admitted = admission::admit(cx, step, admission)?;
     let body = Body::Accrued { hold: hold.id, origin: hold.origin(), through: due };
-    Ok(Decision { cost: admitted.cost, ..Decision::new(body, admitted.touched) })
+    Ok(Decision::new(body, admitted.touched).with(EventDetails::of_cost(admitted.cost)))
 }
 
 /// Says that a budget is dry.

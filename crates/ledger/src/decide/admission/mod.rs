@@ -60,7 +60,7 @@ pub(crate) struct Step<'a> {
     pub(super) new_flags: Option<HoldFlags>,
     pub(super) new_run: Option<RunTime>,
     pub(super) run_cost: RunCost,
-    /// As in a `Reservation`.
+    /// As in an `Attempt`.
     pub(super) starts_in: Option<u64>,
     pub(super) victims: &'a [(HoldId, LogTime)],
     /// The scope of a move, which has charges and no lines.

@@ -18,7 +18,6 @@ pub(crate) fn delete_idle(cx: Context<'_>, path: &Path) -> Decided {
 
 impl State {
     /// Whether a conditional deletion would succeed.
-    #[doc(hidden)]
     pub fn is_idle(&self, path: &Path, now: LogTime) -> bool {
         let cx = Context::new(self, now);
         self.has(rules::IDLE_SCOPES) && delete_idle(cx, path).is_ok()
@@ -91,7 +90,6 @@ impl State {
     }
 
     /// The nearest existing ancestor of a path and the cap on children, if a rule auto-creates a scope there.
-    #[doc(hidden)]
     pub fn auto_create_cap(&self, path: &Path) -> Option<(&Scope, u32)> {
         let parent = path.parent()?;
         let nearest = self.scope_at(&parent).or_else(|| self.scope_at(&parent.parent()?))?;

@@ -1,4 +1,4 @@
-//! The permissions that each operation needs.
+//! The permissions that each command needs.
 //!
 //! A refusal records nothing, so that it cannot differ between what is another's and what does not exist.
 
@@ -16,8 +16,8 @@ use quorate_base::planted::{Bug, planted};
 use super::lines::hold_named;
 use crate::access::{Asker, Permission, Permissions, Rights, lacks, permission_denied};
 use crate::command::{
-    Action, CommitActual, Consume, Document, HoldAmount, HoldRef, Mode, MoveScope, Operation, Plan,
-    Reservation, Settlement, Subject,
+    Action, CommitActual, Consume, HoldAmount, HoldRef, Mode, MoveScope, Plan,
+    Reserve, Settlement, Subject,
 };
 use crate::event::OverrunReason;
 use crate::hold::BookingId;
@@ -41,24 +41,24 @@ impl<'a> Permit<'a> {
 
     /// Before a request is decided.
     #[inline]
-    pub(crate) fn request(self, operation: &Operation<'_>) -> Allowed {
-        self.operation(operation)?;
-        self.check_scope_limit(&operation.action)
+    pub(crate) fn request(self, command: &Command) -> Allowed {
+        self.command(command)?;
+        self.check_scope_limit(&command.action)
     }
 
-    pub(crate) fn operation(
-        self,
-        &Operation { mut action, condition, force, .. }: &Operation<'_>,
-    ) -> Allowed {
-        if let Action::Settle(hold, _) = &mut action {
-            if let HoldRef::Name(scope, _) = *hold {
+    pub(crate) fn command(self, Command { action, if_unchanged, force, .. }: &Command) -> Allowed {
+        let mut found = None;
+        if let Action::Settle(hold, settlement) = action {
+            if let HoldRef::Name(scope, _) = hold {
                 self.sees(std::iter::once(scope))?;
             }
-            let Ok(id) = hold_named(self.state, *hold, self.now) else { return self.action(action) };
-            *hold = HoldRef::Id(id);
+            let Ok(id) = hold_named(self.state, hold, self.now) else { return self.action(action) };
+            self.settle(id, settlement)?;
+            found = Some(Subject::Hold(id));
+        } else {
+            self.action(action)?;
         }
-        self.action(action)?;
-        match force.then(|| action.subject()) {
+        match force.then(|| found.unwrap_or_else(|| action.subject())) {
             None => {}
             Some(Subject::Hold(id)) => self.hold(Permission::Force, id, &[])?,
             Some(Subject::Quota(path, _) | Subject::Scope(path)) => {
@@ -66,16 +66,16 @@ impl<'a> Permit<'a> {
             }
             Some(_) => self.top(Permission::Force)?,
         }
-        condition
+        if_unchanged
             .iter()
             .flat_map(|condition| &condition.holds)
             .try_for_each(|id| self.hold(Permission::Settle, *id, &[]))
     }
 
-    fn action(self, action: Action<'_>) -> Allowed {
+    fn action(self, action: &Action) -> Allowed {
         match action {
-            Action::Reserve(reservation) => self.reserve(reservation),
-            Action::Settle(HoldRef::Id(id), settlement) => self.settle(id, settlement),
+            Action::Reserve(reserve) => self.reserve(reserve),
+            Action::Settle(HoldRef::Id(id), settlement) => self.settle(*id, settlement),
             // A key that names no hold is the principal's own to be told of.
             Action::Settle(HoldRef::Key(_), settlement) => {
                 self.whole(Permission::Settle, "hold", std::iter::empty())?;
@@ -93,7 +93,7 @@ impl<'a> Permit<'a> {
             Action::ExtendBooking(extend) => self.booking(Permission::Book, extend.booking),
             Action::Reclaim(it) => self.rights.require(Permission::Quotas, Some(&it.scope)),
             Action::CreateScope(create) => self.place(&create.path),
-            Action::UpdateScope(update, _) => self.change(Permission::Scopes, &update.path),
+            Action::UpdateScope(update) => self.change(Permission::Scopes, &update.path),
             Action::MoveScope(moved) => self.relocate(moved),
             Action::DeleteScope(delete) => self.remove(&delete.path),
             Action::DeleteIdleScope(path) => self.remove(path),
@@ -129,21 +129,21 @@ impl<'a> Permit<'a> {
             | Action::UpgradeCluster(_)
             | Action::UpdateClusterSettings(_) => self.top(Permission::Cluster),
             Action::RecordOperation(operation) => self.top(operation.permission()),
-            Action::ClaimKey => self.any_grant(),
+            Action::ClaimKey(_) => self.any_grant(),
             Action::Access(change) => self.access(change),
             Action::Automation(change) => change.permit(self),
-            Action::ApplyPlan(document) => self.document(document),
-            Action::Batch(commands) => self.batch(commands),
+            Action::ApplyPlan(plan) => self.document(plan),
+            Action::Batch(batch) => self.batch(batch.commands()),
         }
     }
 
-    fn settle(self, id: HoldId, settlement: Settlement<'_>) -> Allowed {
+    fn settle(self, id: HoldId, settlement: &Settlement) -> Allowed {
         self.may_change_accrual(id)?;
         if let Settlement::Actual(actual) = settlement {
             return self.actual(id, actual);
         }
         if let Settlement::Update(change) = settlement {
-            return self.update(id, change);
+            return self.update(id, *change);
         }
         self.hold(Permission::Settle, id, settlement.lines())?;
         match settlement {
@@ -154,19 +154,19 @@ impl<'a> Permit<'a> {
     }
 
     /// The rest is checked when each part is made: its scope may be one of the plan's.
-    fn document(self, Document { plan, supplement, rules, grants, .. }: Document<'_>) -> Allowed {
+    fn document(self, plan: &Plan) -> Allowed {
         self.plan(plan)?;
-        self.sees(supplement.prices.iter().filter_map(|price| price.scope.as_ref()))?;
-        self.sees(supplement.absent.iter().chain(&supplement.oversubscribed).map(|quota| &quota.scope))?;
-        self.sees(rules.iter().map(|(named, _)| &named.scope))?;
-        self.sees(grants.iter().filter_map(|grant| grant.scope.as_ref()))
+        self.sees(plan.prices.iter().filter_map(|price| price.scope.as_ref()))?;
+        self.sees(plan.absent.iter().chain(&plan.oversubscribed).map(|quota| &quota.scope))?;
+        self.sees(plan.rules.iter().map(|(named, _)| &named.scope))?;
+        self.sees(plan.grants.iter().filter_map(|grant| grant.scope.as_ref()))
     }
 
     /// After a command is decided: force ends where the grant does.
     #[inline]
     pub(crate) fn decision(
         self,
-        decision @ Decision { body, actual_of, spent_at, .. }: &Decision,
+        decision @ Decision { body, details, .. }: &Decision,
     ) -> Allowed {
         if self.rights.top() != Permissions::ALL && self.state.has(rules::PAYER_RIGHTS) {
             self.payer(decision)?;
@@ -177,10 +177,10 @@ impl<'a> Permit<'a> {
         }
         let overruns = match body {
             // An earlier part of a batch may have changed the scopes of the hold.
-            Body::Consumed(spend) if actual_of.is_some() => {
+            Body::Consumed(spend) if details.actual_of.is_some() => {
                 return self.whole(Permission::Actuals, "hold", spend.lines.iter().map(|line| &line.path));
             }
-            Body::Consumed(_) if spent_at.is_some() && self.state.has(rules::LATE_USE) => return Ok(()),
+            Body::Consumed(_) if details.spent_at.is_some() && self.state.has(rules::LATE_USE) => return Ok(()),
             Body::Reserved(reserved) => &reserved.overruns,
             Body::Automation(event) => return self.automation(event),
             Body::Consumed(spend) => &spend.overruns,
@@ -233,7 +233,7 @@ impl<'a> Permit<'a> {
     #[inline]
     pub(crate) fn reserve(
         self,
-        Reservation { terms: command, booking, scheduling, .. }: Reservation<'_>,
+        command: &Reserve,
     ) -> Allowed {
         let scopes = || command.lines().iter().map(|line| &line.scope);
         self.at(
@@ -251,8 +251,8 @@ impl<'a> Permit<'a> {
         if command.mode == Mode::Force || command.flags.defer_cost {
             self.at(Permission::Force, scopes())?;
         }
-        self.scheduling(scheduling, &command.lines()[0].scope)?;
-        booking.map_or(Ok(()), |id| self.sees_booking(id))
+        self.scheduling(command.scheduling, &command.lines()[0].scope)?;
+        command.booking.map_or(Ok(()), |id| self.sees_booking(id))
     }
 
     pub(crate) fn consume(self, command: &Consume) -> Allowed {
@@ -382,9 +382,9 @@ impl<'a> Permit<'a> {
 
     pub(crate) fn batch(self, commands: &[Command]) -> Allowed {
         (0..).zip(commands).try_for_each(|(index, command)| {
-            self.operation(&command.operation()).map_err(|rejection| Rejection::PartFailed {
+            self.command(command).map_err(|rejection| Rejection::PartFailed {
                 index,
-                command: command.verb().into(),
+                command: command.action.verb().into(),
                 rejection: Box::new(rejection),
             })
         })

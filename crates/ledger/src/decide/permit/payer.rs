@@ -11,7 +11,7 @@ use crate::{Body, Decision, HoldId, HoldLine, Name, Path, Place, Quota, Resource
 impl Permit<'_> {
     #[inline]
     pub(super) fn payer(self, decision: &Decision) -> Allowed {
-        let (state, parts) = (self.state, decision.refunded.as_ref().map_or(&[][..], |it| &it.lines));
+        let (state, parts) = (self.state, decision.details.returned());
         match &decision.body {
             Body::Refunded { spend, .. } => {
                 spend.lines.iter().try_for_each(|line| self.takes_back(line.scope, parts, decision))

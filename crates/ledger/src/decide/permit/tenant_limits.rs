@@ -6,7 +6,7 @@ use quorate_base::reason;
 
 use super::{Allowed, Permit};
 use crate::access::{Permission, Permissions, Rights};
-use crate::command::{Action, Document};
+use crate::command::{Action, };
 use crate::event::AutomationEvent;
 use crate::value::{Fill, Setting};
 use crate::{Path, Rejection, Scope, State, refusal};
@@ -78,7 +78,7 @@ impl<'a> Permit<'a> {
         }
     }
 
-    pub(super) fn check_scope_limit(self, action: &Action<'_>) -> Allowed {
+    pub(super) fn check_scope_limit(self, action: &Action) -> Allowed {
         let mut new = Vec::new();
         if !self.rights.top().has(Permission::Scopes) {
             new_scopes(self.state, action, &mut new);
@@ -105,14 +105,14 @@ impl<'a> Permit<'a> {
     }
 }
 
-fn new_scopes<'a>(state: &State, action: &Action<'a>, new: &mut Vec<&'a Path>) {
+fn new_scopes<'a>(state: &State, action: &'a Action, new: &mut Vec<&'a Path>) {
     match action {
         Action::CreateScope(command) => new.push(&command.path),
-        Action::ApplyPlan(Document { plan, .. }) => new.extend(
+        Action::ApplyPlan(plan) => new.extend(
             plan.scopes.iter().map(|scope| &scope.path).filter(|path| state.scope_at(path).is_none()),
         ),
-        Action::Batch(parts) => {
-            parts.iter().for_each(|part| new_scopes(state, &part.operation().action, new));
+        Action::Batch(batch) => {
+            batch.commands().iter().for_each(|part| new_scopes(state, &part.action, new));
         }
         _ => {}
     }

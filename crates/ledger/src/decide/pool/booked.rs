@@ -349,7 +349,7 @@ pub(crate) fn guard(cx: Context<'_>, decision: Decision) -> Decided {
         .filter_map(|booking| Some((booking.id, booking.windows.iter().find_map(first_excess)?)));
     if cx.force {
         let broken = broken.take(MOST_BROKEN).map(|(id, _)| id).collect();
-        return Ok(Decision { broken, ..decision });
+        return Ok(decision.edited(|details| details.broken = broken));
     }
     let (scope, name) = (&state.scope(place.0).path, &state.resource(place.1).name);
     let violation = |(id, excess): (BookingId, Excess)| {

@@ -5,7 +5,7 @@ use std::num::NonZeroU64;
 use quorate_base::reason;
 
 use super::queue;
-use crate::command::{HoldChange, Reservation};
+use crate::command::{HoldChange, Reserve};
 use crate::decide::admission::Step;
 use crate::decide::admission::charge::{Charge, check_locks};
 use crate::decide::reserve::{expiry, quota_of};
@@ -13,7 +13,7 @@ use crate::decide::{Context, Decided, settle, unchanged};
 use crate::event::QueueChange;
 use crate::hold::{JobTerms, RunTime};
 use crate::pool::Waiter;
-use crate::{Decision, HoldId, HoldLine, Rejection, refusal};
+use crate::{HoldId, HoldLine, Rejection, refusal};
 
 /// The notice takes at most this part of a run time.
 const NOTICE_FRACTION: u64 = 10;
@@ -23,18 +23,19 @@ const NOTICE_FRACTION: u64 = 10;
 pub(crate) fn terms(
     cx: Context<'_>,
     step: &Step<'_>,
-    reservation: &Reservation<'_>,
+    reserve: &Reserve,
+    alternative: u8,
     waiter: Option<&Waiter>,
-) -> Result<Option<Box<JobTerms>>, Rejection> {
-    let asked = waiter.map_or_else(|| reservation.terms.job.as_ref()?.run_ms, |waiter| waiter.terms.run_ms);
+) -> Result<Option<JobTerms>, Rejection> {
+    let asked = waiter.map_or_else(|| reserve.job.as_ref()?.run_ms, |waiter| waiter.terms.run_ms);
     let run_ms = checked_run(cx, &step.charges, asked)?;
     let terms = JobTerms {
         run: run_ms.map(|run_ms| run_time(cx, step.after, run_ms, asked.is_some())),
-        alternative: waiter.map_or(reservation.alternative, Waiter::alternative),
+        alternative: waiter.map_or(alternative, Waiter::alternative),
         acknowledge_by: waiter
             .and_then(|waiter| Some(cx.now.saturating_add(waiter.terms.acknowledge_within_ms?))),
     };
-    Ok(terms.any().then(|| Box::new(terms)))
+    Ok(terms.any().then_some(terms))
 }
 
 /// The run time that was asked for, or the shortest that a quota allows.
@@ -110,5 +111,5 @@ fn extend(cx: Context<'_>, id: HoldId, run_ms: u64) -> Decided {
     };
     let end = NonZeroU64::new(run.ends_at).unwrap_or(NonZeroU64::MIN);
     let renewed = settle::renew_until(cx, hold, heartbeat.map_or(end, |it| it.min(end)), Some(run))?;
-    Ok(Decision { job: Some(Box::new(JobTerms { run: Some(run), acknowledge_by: None, ..old })), ..renewed })
+    Ok(renewed.edited(|details| details.job = Some(JobTerms { run: Some(run), acknowledge_by: None, ..old })))
 }

@@ -4,10 +4,10 @@ use quorate_base::reason;
 use rust_decimal::Decimal;
 
 use super::{booking, shared};
-use crate::command::{Line, Mode, Reservation, Reserve};
+use crate::command::{Line, Mode, Reserve};
 use crate::decide::admission::run_cost;
 use crate::decide::lines::{event_line, event_lines};
-use crate::decide::reserve::{self, held_lines};
+use crate::decide::reserve::{self, Attempt, held_lines};
 use crate::decide::{Context, Decided};
 use crate::event::{QueueChange, QueueEvent};
 use crate::hold::Origin;
@@ -20,8 +20,8 @@ use crate::{
     refusal, rules,
 };
 
-pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> Decided {
-    let Reservation { terms: reserve, scheduling, wait_ms, .. } = reservation;
+pub(crate) fn reserve_or_wait(cx: Context<'_>, reserve: &Reserve) -> Decided {
+    let Reserve { scheduling, wait_ms, .. } = *reserve;
     let is_budget = |line: &Line| {
         cx.state
             .resource_id(&line.resource)
@@ -31,20 +31,20 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> 
         return Err(malformed("preemptible", "is for capacities, and all lines are of budgets"));
     }
     if wait_ms.is_none() && reserve.job.is_none() {
-        return reserve::reserve(cx, reservation, None, true);
+        return reserve::reserve(cx, reserve, Attempt::default(), None, true);
     }
     check_name(cx, reserve)?;
     // A mistake in any alternative is told, even if another fits.
     let choices: Vec<_> = reserve.choices().map(|it| held_lines(cx.state, it)).collect::<Result<_, _>>()?;
     let decide =
-        |(alternative, _)| reserve::reserve(cx, Reservation { alternative, ..reservation }, None, true);
+        |(alternative, _)| reserve::reserve(cx, reserve, Attempt { alternative, ..Attempt::default() }, None, true);
     let rejections = match choose(cx.state, (0..).zip(&choices).map(decide)) {
         Ok(decision) => return Ok(decision),
         Err(rejections) => rejections,
     };
     let choices = choices.into_iter().collect::<Option<Vec<_>>>();
     let Some((wait_ms, choices)) = wait_ms.zip(choices) else { return Err(merged(rejections)) };
-    let booked = reservation.booking.and_then(|id| cx.state.bookings.get(id));
+    let booked = reserve.booking.and_then(|id| cx.state.bookings.get(id));
     let draw = booked.and_then(|booking| booking::draw(cx.state, booking, &choices[0]));
     // A lock, or a booking that is not open, is told before any ceiling.
     let is_possible = |(lines, rejection): (&Vec<HoldLine>, &Rejection)| match rejection {
@@ -60,7 +60,9 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reservation: Reservation<'_>) -> 
                 format!("booking {} has too little of these resources at or above these scopes", booking.id),
             )
         })?;
-        match reserve::reserve(cx, Reservation { booking: None, ..reservation }, None, true) {
+        let mut unbooked = reserve.clone();
+        unbooked.booking = None;
+        match reserve::reserve(cx, &unbooked, Attempt::default(), None, true) {
             Err(Rejection::Denied(_) | Rejection::Locked(_)) if is_possible => {}
             undrawn => drop(undrawn?),
         }
@@ -223,21 +225,11 @@ fn decide(
         minimum: None,
         if_sequence: None,
     });
-    let reserve = Reserve::with(lines.collect::<Vec<_>>(), Mode::Strict, commit, ttl_ms, tags)
+    let mut reserve = Reserve::with(lines.collect::<Vec<_>>(), Mode::Strict, commit, ttl_ms, tags)
         .map_err(Rejection::Malformed)?
         .with_flags(flags);
-    reserve::reserve(
-        cx,
-        Reservation {
-            scheduling,
-            starts_in,
-            victims,
-            booking: waiter.booking(),
-            ..Reservation::of(&reserve)
-        },
-        Some(waiter),
-        explains,
-    )
+    (reserve.scheduling, reserve.booking) = (scheduling, waiter.booking());
+    reserve::reserve(cx, &reserve, Attempt { alternative: 0, starts_in, victims }, Some(waiter), explains)
 }
 
 /// A change of a waiter or of a victim.

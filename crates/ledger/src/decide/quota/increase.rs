@@ -180,7 +180,7 @@ pub(crate) fn guarantee_patch(cx: Context<'_>, (scope, resource): Place, amount:
         effective_at: None,
         if_version: None,
     };
-    decide::operation(cx, &Action::SetQuota(&command).into())
+    decide::command(cx, &Action::SetQuota(Box::new(command)).into())
 }
 
 fn check_nests(cx: Context<'_>, placed: PlacedIncrease<'_>, raise: Raise) -> Result<(), Rejection> {

@@ -10,7 +10,6 @@ use crate::{Limit, Path, Policy, ResourceId, Scope, State, rules};
 
 impl State {
     /// What a policy of a quota becomes when its loans return, as far as its other settings allow; `None` when it stays.
-    #[doc(hidden)]
     pub fn lasting_policy(&self, scope: &Scope, resource: ResourceId, policy: &Policy) -> Option<Policy> {
         let lent = self.net_lent(scope, resource);
         let Limit::Amount(limit) = policy.limit else { return None };

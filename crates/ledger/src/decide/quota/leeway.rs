@@ -11,7 +11,6 @@ use crate::{Amount, LogTime, ResourceId, Scope, ScopeId, State};
 
 impl State {
     /// The least effective limit that the limits below allow. With bookings it is the present one.
-    #[doc(hidden)]
     pub fn leeway_down(&self, scope: &Scope, resource: ResourceId) -> Decimal {
         let mut units = Limits { state: self, resource, replaced: &[] }.least_for_below(scope);
         if self.is_shared((scope.id, resource)) {
@@ -27,7 +26,6 @@ impl State {
     }
 
     /// The greatest effective limit that the nesting rule allows, with the scope that bounds it.
-    #[doc(hidden)]
     pub fn leeway_up(&self, scope: ScopeId, resource: ResourceId) -> Option<(&Scope, Decimal)> {
         let (above, limit) = self.path_up(scope).skip(1).find_map(|above| {
             Some((above, above.quota(resource).and_then(|it| it.nested_limit(&it.policy))?))
@@ -48,7 +46,6 @@ impl State {
     }
 
     /// In `cost_usd`; of capacity, for an hour. `None` without a price.
-    #[doc(hidden)]
     pub fn worth(
         &self,
         scope: ScopeId,

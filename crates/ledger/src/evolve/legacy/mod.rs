@@ -8,7 +8,7 @@ use crate::money::legacy::spanning;
 use crate::money::{COST, CostKey, OldClaim, OldLot, Paid};
 use crate::state::RowKey;
 use crate::value::MAX_TOTAL;
-use crate::{FlatEvent, HoldId, LogTime, Place, Scope, ScopeId, State};
+use crate::{Event, HoldId, LogTime, Place, Scope, ScopeId, State};
 
 /// Most lots of one scope and budget. Beyond it the oldest two merge, on the worse terms of both.
 const MAX_LOTS: usize = 32;
@@ -17,7 +17,7 @@ impl State {
     /// Returns the claims of the event's hold on them.
     pub(super) fn add_old_lots(
         &mut self,
-        event: &FlatEvent<'_>,
+        event: &Event,
         lines: &BTreeMap<Place, i128>,
         charges: &BTreeMap<CostKey, i128>,
         time: LogTime,
@@ -33,7 +33,7 @@ impl State {
         for ((_, place @ (scope, priced)), units) in spent.into_iter().filter(|(_, units)| *units > 0) {
             let paid = cost.and_then(|budget| {
                 let units = *charges.get(&CostKey { scope, priced, budget }).filter(|units| **units > 0)?;
-                let items = event.items.iter();
+                let items = event.details.items.iter();
                 let items = items.filter(|item| {
                     item.key == CostKey { scope, priced, budget } && item.cost > Decimal::ZERO
                 });

@@ -19,7 +19,7 @@ use self::order::Removal;
 use crate::access::{Identity, SYSTEM};
 use crate::apply::bulk::{self, Carried, prune};
 use crate::apply::{Asked, Reactor, Recorder};
-use crate::command::{ApplyAndPrune, MAX_BATCH, Plan, Supplement};
+use crate::command::{Action, MAX_BATCH, Plan, check_served};
 use crate::decide::{self, Context};
 use crate::{Body, Command, Event, LogTime, Rejection, Request, State, apply};
 
@@ -33,76 +33,62 @@ pub(crate) const MAX_CHANGES: usize = 2_000_000;
 #[derive(Debug)]
 pub struct Part {
     /// An `ApplyPlan`, or a `Batch` of deletions.
-    #[doc(hidden)]
     pub command: Command,
     /// How many events it records.
-    #[doc(hidden)]
     pub changes: usize,
 }
 
-/// The events that an `ApplyPlan` or an `ApplyAndPrune` would record if a command could be of any size.
+/// The events that a plan would record if a command could be of any size.
 pub fn difference(
     state: &mut State,
     time: LogTime,
     actor: Arc<str>,
-    command: Command,
+    plan: Plan,
 ) -> Result<Vec<Event>, Rejection> {
     apply(state, time, &[]);
-    let request = request(state, time, actor, command)?;
+    let request = request(state, time, actor, plan)?;
     let mut events = run(state, time, &request, MAX_CHANGES)?;
     Reactor::for_preview().follow(state, time.max(state.time()), &mut events, 0);
     Ok(events)
 }
 
-/// The parts that together do what such a command would, each of at most about `part_bytes` when encoded. They hold
+/// The parts that together do what a plan would, each of at most about `part_bytes` when encoded. They hold
 /// only what changes, and have been decided one after the other by the real rules.
 pub fn parts(
     mut state: State,
     time: LogTime,
     actor: Arc<str>,
-    command: Command,
+    plan: Plan,
     part_bytes: usize,
 ) -> Result<Vec<Part>, Rejection> {
     apply(&mut state, time, &[]);
-    let mut whole = request(&mut state, time, actor, command)?;
-    let (plain, grants, rules, supplement) = match &whole.command {
-        Command::ApplyWithGrants(command) => (
-            command.plan(),
-            command.grants().to_vec(),
-            command.rules().to_vec(),
-            command.supplement().clone(),
-        ),
-        plain => (plain, Vec::new(), Vec::new(), Supplement::default()),
-    };
-    let deletions = match plain {
-        Command::ApplyAndPrune(command) => prune::deletions(context(&state, time, &whole), command)?,
-        _ => Vec::new(),
-    };
-    let mut doomed = supplement.absent.clone();
+    let mut whole = request(&mut state, time, actor, plan)?;
+    let plan = plan_of(&whole);
+    let deletions = if plan.prune { prune::deletions(context(&state, time, &whole), plan)? } else { Vec::new() };
+    let mut doomed = plan.absent.clone();
     doomed.retain(|quota| {
         state
             .scope_at(&quota.scope)
             .zip(state.resource_id(&quota.resource))
             .is_some_and(|(scope, id)| scope.quota(id).is_some())
     });
-    let before = order::Before::of(&state, plan_of(&mut whole.command));
+    let before = order::Before::of(&state, plan);
     let savepoint = state.savepoint();
     let events = run(&mut state, time, &whole, MAX_CHANGES)?;
-    let plan = plan_of(&mut whole.command);
     let commands = |removal| {
         let is_late =
-            |deletion: &Command| removal == Removal::Last && matches!(deletion, Command::DeleteQuota(_));
+            |deletion: &Command| removal == Removal::Last && matches!(deletion.action, Action::DeleteQuota(_));
         let (late, mut early): (Vec<_>, _) = deletions.iter().cloned().partition(is_late);
         let lowered = order::lowered_guarantees(&state, &before, &events).map_or_else(Vec::new, |steps| {
             // The guarantees of pruned scopes would be in the way.
-            let scopes = early.extract_if(.., |deletion| matches!(deletion, Command::DeleteScope(_)));
+            let scopes = early.extract_if(.., |deletion| matches!(deletion.action, Action::DeleteScope(_)));
             let mut commands = pack::deletions(scopes.collect(), part_bytes);
-            commands.extend(pack::steps(steps, &supplement.oversubscribed, part_bytes));
+            commands.extend(pack::steps(steps, &plan.oversubscribed, part_bytes));
             commands
         });
         let steps = pack::steps(
             order::steps(&state, &before, plan, &events, removal),
-            &supplement.oversubscribed,
+            &plan.oversubscribed,
             part_bytes,
         );
         [
@@ -112,11 +98,11 @@ pub fn parts(
             steps,
             pack::deletions(late, part_bytes),
             // Before the rules, so that these assign nothing in vain, and again where another rule wins then.
-            pack::absent(&supplement.absent, part_bytes),
-            pack::rules(&rules, part_bytes),
-            pack::absent(&supplement.absent, part_bytes),
-            pack::prices(&supplement.prices, bulk::most_scans(&state), part_bytes),
-            pack::grants(&grants, part_bytes),
+            pack::absent(&plan.absent, part_bytes),
+            pack::rules(&plan.rules, part_bytes),
+            pack::absent(&plan.absent, part_bytes),
+            pack::prices(&plan.prices, bulk::most_scans(&state), part_bytes),
+            pack::grants(&plan.grants, part_bytes),
         ]
         .into_iter()
         .flatten()
@@ -144,7 +130,9 @@ pub fn parts(
         None => dry_run(&mut state, time, always_legal)?,
     };
     // Success is reported after the last part, so nothing may be left by then.
-    plan.templates.iter_mut().for_each(|template| template.if_version = None);
+    if let Action::ApplyPlan(plan) = &mut whole.command.action {
+        plan.templates.iter_mut().for_each(|template| template.if_version = None);
+    }
     match run(&mut state, time, &whole, MAX_CHANGES)?.len() {
         0 => Ok(parts),
         left => Err(Rejection::PreconditionFailed {
@@ -177,17 +165,11 @@ fn request(
     state: &mut State,
     time: LogTime,
     actor: Arc<str>,
-    mut command: Command,
+    mut plan: Plan,
 ) -> Result<Request, Rejection> {
-    if matches!(&command, Command::ApplyWithGrants(command) if command.supplement().size() > 0) {
-        command.check_version(state.version())?;
-    }
-    // The cluster version must admit its parts, which are plain plans also when it prunes.
-    let mut plain = Request { command: Command::ApplyPlan(std::mem::take(plan_of(&mut command))), ..blank() };
-    plain.check_version(state.version())?;
-    std::mem::swap(plan_of(&mut command), plan_of(&mut plain.command));
+    check_served(state.version())?;
     let blank = blank();
-    for template in &mut plan_of(&mut command).templates {
+    for template in &mut plan.templates {
         let Some(expected) = template.if_version.take() else { continue };
         let decision = decide::template::put(context(state, time, &blank), template);
         let is_put = decision.is_ok_and(|decision| {
@@ -195,8 +177,9 @@ fn request(
         });
         template.if_version = (!is_put).then_some(expected);
     }
+    let command = pack::applying(plan);
     if let Some(asker) = state.asker(&actor, time) {
-        asker.permit(state, time)?.request(&command.operation())?;
+        asker.permit(state, time)?.request(&command)?;
     }
     Ok(Request { actor, command, ..blank })
 }
@@ -208,7 +191,7 @@ fn blank() -> Request {
         // The whole plan is checked against the grants of its caller.
         actor: Identity::named(SYSTEM).sign(""),
         reason: Default::default(),
-        command: Command::ApplyPlan(Plan::default()),
+        command: pack::applying(Plan::default()),
     }
 }
 
@@ -216,16 +199,9 @@ fn context<'a>(state: &'a State, time: LogTime, request: &'a Request) -> Context
     Context { actor: &request.actor, places_later: true, ..Context::new(state, time.max(state.time())) }
 }
 
-fn plan_of(command: &mut Command) -> &mut Plan {
-    match command {
-        Command::ApplyWithGrants(command) => plan_of(&mut command.plan),
-        Command::ApplyPlan(plan) => plan,
-        Command::ApplyAndPrune(command) => {
-            let ApplyAndPrune { plan, .. } = &mut **command;
-            plan
-        }
-        _ => unreachable!("only plans are rolled out"),
-    }
+fn plan_of(request: &Request) -> &Plan {
+    let Action::ApplyPlan(plan) = &request.command.action else { unreachable!("only plans are rolled out") };
+    plan
 }
 
 fn run(state: &mut State, time: LogTime, request: &Request, most: usize) -> Result<Vec<Event>, Rejection> {

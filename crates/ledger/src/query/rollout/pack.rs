@@ -5,8 +5,7 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::order::{Step, Steps};
 use crate::automation::{AssignmentRule, Named};
 use crate::command::{
-    Assignment, Batch, MAX_BATCH, Plan, PlanWithGrants, PlannedQuota, PlannedScope, SetPrice, Supplement,
-};
+    Action, Assignment, Batch, MAX_BATCH, Plan, PlannedQuota, PlannedScope, SetPrice, };
 use crate::{Command, Labels, Name, Path, QuotaName};
 
 /// Upper bounds on encoded sizes, without the texts: of a policy, and of anything else.
@@ -46,9 +45,9 @@ pub(super) fn deletions(deletions: Vec<Command>, part_bytes: usize) -> Vec<Comma
     let mut budget = Budget::new(part_bytes);
     let mut batches: Vec<Vec<Command>> = Vec::new();
     for deletion in deletions {
-        let text = match &deletion {
-            Command::DeleteQuota(quota) => quota.scope.as_str().len() + quota.resource.as_str().len(),
-            Command::DeleteScope(scope) => scope.path.as_str().len(),
+        let text = match &deletion.action {
+            Action::DeleteQuota(quota) => quota.scope.as_str().len() + quota.resource.as_str().len(),
+            Action::DeleteScope(scope) => scope.path.as_str().len(),
             _ => unreachable!("pruning deletes quotas and scopes"),
         };
         let begins = budget.overflows(1, 1, ITEM_BYTES + text);
@@ -57,7 +56,7 @@ pub(super) fn deletions(deletions: Vec<Command>, part_bytes: usize) -> Vec<Comma
             None => batches.push(vec![deletion]),
         }
     }
-    let batch = |commands| Command::Batch(Batch::new(commands).expect("they are few enough"));
+    let batch = |commands| Command::from(Action::Batch(Batch::new(commands).expect("they are few enough")));
     batches.into_iter().map(batch).collect()
 }
 
@@ -154,10 +153,7 @@ impl Draft {
             scope.quotas.sort_by(|one, other| one.resource.cmp(&other.resource));
             scope.quotas.dedup_by(|one, other| one.resource == other.resource);
         }
-        supplemented(
-            plan,
-            Supplement { oversubscribed: oversubscribed.into_iter().collect(), ..Default::default() },
-        )
+        applying(Plan { oversubscribed: oversubscribed.into_iter().collect(), ..plan })
     }
 }
 
@@ -168,8 +164,7 @@ pub(super) fn grants(grants: &[Assignment], part_bytes: usize) -> Vec<Command> {
         ITEM_BYTES + grant.principal.as_str().len() + grant.role.as_str().len() + scope
     };
     let size = (part_bytes / grants.iter().map(bytes).max().unwrap_or(1)).max(1);
-    let plan = |grants: &[_]| PlanWithGrants::command(Command::ApplyPlan(Plan::default()), grants.to_vec());
-    grants.chunks(size).map(|grants| plan(grants).expect("they are few enough")).collect()
+    grants.chunks(size).map(|grants| applying(Plan { grants: grants.to_vec(), ..Plan::default() })).collect()
 }
 
 pub(super) fn rules(rules: &[(Named, AssignmentRule)], part_bytes: usize) -> Vec<Command> {
@@ -179,18 +174,13 @@ pub(super) fn rules(rules: &[(Named, AssignmentRule)], part_bytes: usize) -> Vec
         2 * ITEM_BYTES + texts.map(str::len).sum::<usize>()
     };
     let size = (part_bytes / rules.iter().map(bytes).max().unwrap_or(1)).max(1);
-    let plan = |rules: &[_]| {
-        PlanWithGrants::with_rules(Command::ApplyPlan(Plan::default()), Vec::new(), rules.to_vec())
-    };
-    rules.chunks(size).map(|rules| plan(rules).expect("they are few enough")).collect()
+    rules.chunks(size).map(|rules| applying(Plan { rules: rules.to_vec(), ..Plan::default() })).collect()
 }
 
 pub(super) fn absent(quotas: &[QuotaName], part_bytes: usize) -> Vec<Command> {
     // Each may be a deletion and an exemption.
     let size = (part_bytes / quotas.iter().map(name_bytes).max().unwrap_or(1)).clamp(1, MAX_BATCH / 2);
-    let parts =
-        quotas.chunks(size).map(|quotas| Supplement { absent: quotas.to_vec(), ..Default::default() });
-    parts.map(|part| supplemented(Plan::default(), part)).collect()
+    quotas.chunks(size).map(|quotas| applying(Plan { absent: quotas.to_vec(), ..Plan::default() })).collect()
 }
 
 pub(super) fn prices(prices: &[SetPrice], most: usize, part_bytes: usize) -> Vec<Command> {
@@ -208,16 +198,13 @@ pub(super) fn prices(prices: &[SetPrice], most: usize, part_bytes: usize) -> Vec
             + scope
     };
     let size = (part_bytes / prices.iter().map(bytes).max().unwrap_or(1)).clamp(1, most);
-    let parts =
-        prices.chunks(size).map(|prices| Supplement { prices: prices.to_vec(), ..Default::default() });
-    parts.map(|part| supplemented(Plan::default(), part)).collect()
+    prices.chunks(size).map(|prices| applying(Plan { prices: prices.to_vec(), ..Plan::default() })).collect()
 }
 
 fn name_bytes(quota: &QuotaName) -> usize {
     ITEM_BYTES + quota.scope.as_str().len() + quota.resource.as_str().len()
 }
 
-fn supplemented(plan: Plan, supplement: Supplement) -> Command {
-    PlanWithGrants::with_supplement(Command::ApplyPlan(plan), Vec::new(), Vec::new(), supplement)
-        .expect("it has no grants or rules")
+pub(super) fn applying(plan: Plan) -> Command {
+    Action::ApplyPlan(Box::new(plan)).into()
 }

@@ -25,10 +25,10 @@ impl Replay {
 
     /// `None`, here and below, if the fork refuses it.
     fn change(&mut self, command: &Command, event: &Event) -> Option<()> {
-        match event.flat().body {
+        match &event.body {
             // As a patch, so that the fork's template keeps the other fields.
             Body::QuotaSet { .. }
-                if event.flat().exceptions.is_some() && self.pin_of(event.touched.first()?).is_none() =>
+                if event.details.exceptions.is_some() && self.pin_of(event.touched.first()?).is_none() =>
             {
                 self.force(&unconditional(command))
             }
@@ -62,14 +62,14 @@ impl Replay {
                 let Some(id) = self.id_in_fork(*id) else { return Some(()) };
                 let scope = self.actual.find_scope(*scope)?.path.clone();
                 let resource = self.actual.resource(*resource).name.clone();
-                self.force(&Command::CancelSchedule(CancelSchedule { scope, resource, id, if_version: None }))
+                self.act(Action::CancelSchedule(CancelSchedule { scope, resource, id, if_version: None }))
             }
             Body::QuotaLocked { .. } | Body::QuotaUnlocked { .. } | Body::QuotaReset { .. } => {
                 self.force(&unconditional(command))
             }
             Body::PriceSet { step, names, .. } => self.set_price(names, None, *step),
             Body::PriceListed(listed) => self.set_price(&listed.names, Some(&listed.labels), listed.step),
-            _ if matches!(command, Command::Reclaim(_)) => self.fork.decide(command.clone()).ok().map(drop),
+            _ if matches!(command.action, Action::Reclaim(_)) => self.fork.decide(command.clone()).ok().map(drop),
             Body::Credit(it) => self.fork.force_credit(command, it.terms.kind).then_some(()),
             Body::Invoice(_) => self.force(command),
             Body::Increase(it) => self.change_increase(command, it.increase.id),
@@ -85,27 +85,27 @@ impl Replay {
     }
 
     fn change_increase(&mut self, command: &Command, recorded: IncreaseId) -> Option<()> {
-        if let Command::AskIncrease(_) = command {
+        if let Action::AskIncrease(_) = command.action {
             let answer = self.fork.decide(command.clone()).map(|grant| grant.what);
             let id = if let Ok(Granted::Increase(id, _)) = answer { Some(id) } else { None };
             self.ids.insert(recorded, id);
             return id.map(drop);
         }
         let Some(id) = self.id_in_fork(recorded) else { return Some(()) };
-        let command = match command.operation().action {
+        let action = match &command.action {
             Action::ApproveIncrease(it) => {
-                Command::ApproveIncrease(ApproveIncrease { id, ..it.clone() }.into())
+                Action::ApproveIncrease(ApproveIncrease { id, ..(**it).clone() }.into())
             }
             Action::CancelSchedule(it) => {
-                return self.force(&Command::CancelSchedule(CancelSchedule {
+                return self.act(Action::CancelSchedule(CancelSchedule {
                     id,
                     if_version: None,
                     ..it.clone()
                 }));
             }
-            _ => Command::WithdrawIncrease(id),
+            _ => Action::WithdrawIncrease(id),
         };
-        self.fork.decide(command).ok().map(drop)
+        self.fork.decide(action.into()).ok().map(drop)
     }
 
     fn set_price(
@@ -118,7 +118,7 @@ impl Replay {
         let (resource, budget) =
             (state.resource(state.resource_id(resource)?), state.resource(state.resource_id(budget)?));
         let price = SetPrice::of_unit_price(resource, scope.clone(), budget, entry, step.amount);
-        self.force(&Command::SetPrice(Box::new(SetPrice {
+        self.act(Action::SetPrice(Box::new(SetPrice {
             effective_at: Some(step.from.max(self.fork.now)),
             ..price
         })))
@@ -129,7 +129,7 @@ impl Replay {
             Body::ScopeCreated { path, kind, labels, rules, .. }
                 if self.fork.state.scope_at(path).is_none() =>
             {
-                self.force(&Command::CreateScope(CreateScope {
+                self.act(Action::CreateScope(CreateScope {
                     path: path.clone(),
                     kind: Some(kind.clone()),
                     labels: labels.clone(),
@@ -167,7 +167,7 @@ impl Replay {
             }
             Body::ScopeMoved { from, to, .. } => {
                 self.overlay.invalidate_all();
-                return self.force(&Command::MoveScope(MoveScope {
+                return self.act(Action::MoveScope(MoveScope {
                     from: from.clone(),
                     to: to.clone(),
                     force: true,
@@ -175,7 +175,7 @@ impl Replay {
             }
             Body::ScopeDeleted { path, .. } => {
                 return self
-                    .force(&Command::DeleteScope(DeleteScope { path: path.clone(), recursive: true }));
+                    .act(Action::DeleteScope(DeleteScope { path: path.clone(), recursive: true }));
             }
             _ => return Some(()),
         };
@@ -184,14 +184,14 @@ impl Replay {
     }
 
     fn change_catalogue(&mut self, command: &Command, body: &Body) -> Option<()> {
-        let command = match body {
-            Body::ResourceRegistered { resource, .. } => Command::RegisterResource(resource.clone()),
-            Body::ResourceUpdated(raised) => Command::UpdateResource(
+        let action = match body {
+            Body::ResourceRegistered { resource, .. } => Action::RegisterResource(resource.clone()),
+            Body::ResourceUpdated(raised) => Action::UpdateResource(
                 UpdateResource::new(raised.name.clone(), raised.decimals.into()).ok()?,
             ),
             Body::ResourceDeleted { .. }
             | Body::ClusterUpgraded { .. }
-            | Body::ClusterSettingsUpdated { .. } => command.clone(),
+            | Body::ClusterSettingsUpdated { .. } => command.action.clone(),
             Body::TemplatePut { template } if self.overlay.has_template(&template.name) => {
                 // The next events of this request may need it.
                 self.overlay.impose_templates(&self.actual, &mut self.fork);
@@ -199,12 +199,12 @@ impl Replay {
                 self.report.overridden += u64::from(differs);
                 return Some(());
             }
-            Body::TemplatePut { template } => Command::PutTemplate(putting(&self.actual, template)),
+            Body::TemplatePut { template } => Action::PutTemplate(putting(&self.actual, template)),
             // Access, compaction and the like decide no request for quota.
             _ => return Some(()),
         };
         self.overlay.invalidate_all();
-        self.force(&command)
+        self.act(action)
     }
 
     /// Repeats the absent quotas of a recorded plan.
@@ -234,7 +234,7 @@ impl Replay {
                 self.fork.fold(Body::Automation(Box::new(event.clone())));
             }
             (_, None) => {
-                self.force(&Command::Automation(Box::new(AutomationChange::DeleteRule(named.clone()))))?;
+                self.act(Action::Automation(Box::new(AutomationChange::DeleteRule(named.clone()))))?;
             }
         }
         Some(())
@@ -253,7 +253,7 @@ impl Replay {
             }
             (None, None) => {
                 let (scope, resource) = (quota.path.clone(), quota.name.clone());
-                self.force(&Command::DeleteQuota(DeleteQuota { scope, resource, if_version: None }))?;
+                self.act(Action::DeleteQuota(DeleteQuota { scope, resource, if_version: None }))?;
             }
         }
         Some(())
@@ -264,6 +264,10 @@ impl Replay {
         self.overlay.pins(&self.actual, &self.fork.state, &quota.path).remove(&resource)
     }
 
+    fn act(&mut self, action: Action) -> Option<()> {
+        self.force(&action.into())
+    }
+
     fn force(&mut self, command: &Command) -> Option<()> {
         self.fork.force(command).then_some(())
     }
@@ -272,14 +276,13 @@ impl Replay {
 /// The command without its preconditions: they were met, and the fork numbers versions differently.
 fn unconditional(command: &Command) -> Command {
     let mut command = command.clone();
-    match &mut command {
-        Command::Forced(forced) => return unconditional(forced.command()),
-        Command::SetQuota(command) => command.if_version = None,
-        Command::OverrideQuota(command) => command.if_version = None,
-        Command::LockQuota(command) => command.if_version = None,
-        Command::UnlockQuota(command) => command.if_version = None,
-        Command::ResetQuota(command) => command.if_version = None,
-        Command::TransferQuota(command) => (command.if_from_version, command.if_to_version) = (None, None),
+    match &mut command.action {
+        Action::SetQuota(command) => command.if_version = None,
+        Action::OverrideQuota(command) => command.if_version = None,
+        Action::LockQuota(command) => command.if_version = None,
+        Action::UnlockQuota(command) => command.if_version = None,
+        Action::ResetQuota(command) => command.if_version = None,
+        Action::TransferQuota(command) => (command.if_from_version, command.if_to_version) = (None, None),
         _ => {}
     }
     command

@@ -2,6 +2,7 @@
 
 use crate::apply::{Asked, Reactor, Recorder, Scheduler};
 use crate::automation::Source;
+use crate::command::Action;
 use crate::decide::{self, Context};
 use crate::event::AutomationEvent;
 use crate::money::CreditKind;
@@ -93,19 +94,23 @@ impl Fork {
 
     /// Makes the missing scopes of a request, if rules allow it. Deciding the request tells why they do not.
     pub(super) fn auto_create(&mut self, command: &Command, missing: &[Path]) -> bool {
-        self.recorder().auto_create(&command.operation().action, missing) == Ok(true)
+        self.recorder().auto_create(&command.action, missing) == Ok(true)
     }
 
     /// Carries out a change of configuration regardless of nesting and bookings. False if it is refused anyway.
     pub(super) fn force(&mut self, command: &Command) -> bool {
-        self.recorder().settle_first(&command.operation().action);
-        decide::operation(self.context(), &command.operation()).map(|decision| self.record(decision)).is_ok()
+        self.recorder().settle_first(&command.action);
+        decide::command(self.context(), command).map(|decision| self.record(decision)).is_ok()
     }
 
-    /// The same for a credit, whose kind depends on the rights of its issuer.
+    pub(super) fn act(&mut self, action: Action) -> bool {
+        self.force(&action.into())
+    }
+
+    /// As [`Self::force`] for a credit, whose kind depends on the rights of its issuer.
     pub(super) fn force_credit(&mut self, command: &Command, kind: CreditKind) -> bool {
-        self.recorder().settle_first(&command.operation().action);
-        let Ok(mut decision) = decide::operation(self.context(), &command.operation()) else { return false };
+        self.recorder().settle_first(&command.action);
+        let Ok(mut decision) = decide::command(self.context(), command) else { return false };
         if let Body::Credit(credit) = &mut decision.body {
             credit.terms.kind = kind;
         }
@@ -127,9 +132,9 @@ impl Fork {
         decide::quota::policy_set(self.context(), self.state.scope(scope), resource, policy, None, None)
     }
 
-    fn record(&mut self, mut decision: Decision) {
+    fn record(&mut self, decision: Decision) {
         let cause = Cause::Request { id: any_id(), fingerprint: [0; 16], actor: "".into() };
-        self.recorder().record_as(cause, None, &mut decision);
+        self.recorder().record_as(cause, None, decision);
     }
 
     fn recorder(&mut self) -> Recorder<'_> {

@@ -25,8 +25,9 @@ use std::collections::{BTreeMap, BTreeSet, VecDeque};
 
 use self::fork::Fork;
 use self::queue::Wait;
+use crate::command::{Action, Command};
 use crate::hold::Unsettled;
-use crate::{Body, Command, Event, HoldId, LogTime, Request, State};
+use crate::{Body, Event, HoldId, LogTime, Request, State};
 
 pub use self::overlay::Overlay;
 pub use self::report::Report;
@@ -136,15 +137,14 @@ impl Replay {
     }
 
     fn replay(&mut self, request: &Request, events: &[Event]) {
-        let commands = match request.command.unkeyed() {
-            Command::Batch(batch) => batch.commands(),
-            command => std::slice::from_ref(command),
-        };
+        // The fork remembers no keys.
+        let unkeyed = Command { key: None, ..request.command.clone() };
+        let commands = unkeyed.parts();
         if let Body::Rejected { rejection, .. } = &events[0].body {
             return self.replay_refused(request, commands, &events[0], rejection);
         }
         // The fork makes the renewals of an extension, and the notices of a reclaim, itself.
-        let events = if matches!(commands, [Command::ExtendBooking(_) | Command::Reclaim(_)]) {
+        let events = if matches!(request.command.action, Action::ExtendBooking(_) | Action::Reclaim(_)) {
             &events[..1]
         } else {
             events
@@ -165,10 +165,8 @@ impl Replay {
 
     /// The fork's hold, if a request left the recorded one to its meterer. The fork has no principals to tell that.
     fn kept_for_meterer(&self, event: &Event) -> Option<(u64, Unsettled)> {
-        let recorded = event
-            .flat()
-            .hold()
-            .or(event.flat().actual_of)
+        let recorded = event.hold()
+            .or(event.details.actual_of)
             .filter(|id| self.actual.holds.unsettled.get(*id).is_some());
         let (id, fork) = (self.id_in_fork(recorded?)?, &self.fork.state);
         Some((id, fork.holds.unsettled.get(id).cloned().or_else(|| Some(fork.live_hold(id)?.into()))?))
@@ -185,12 +183,12 @@ impl Replay {
     }
 
     fn forget(&mut self, event: &Event) {
-        let closed = queue::ended(event).or(event.flat().actual_of);
+        let closed = queue::ended(event).or(event.details.actual_of);
         if let Some(hold) = closed.filter(|hold| self.actual.holds.unsettled.get(*hold).is_none()) {
             if let Some(in_fork) = self.ids.remove(&hold).unwrap_or(Some(hold)) {
                 self.rescheduled.remove(&in_fork);
             }
-        } else if let Body::BookingEnded { id, .. } = event.flat().body
+        } else if let Body::BookingEnded { id, .. } = &event.body
             && self.actual.booking(*id).is_err()
         {
             self.ids.remove(id);

@@ -5,12 +5,12 @@ use std::collections::{BTreeMap, BTreeSet};
 use super::fork::Fork;
 use crate::automation::{AssignmentRule, Named};
 use crate::command::{
-    Action, AutomationChange, Document, NewPolicy, PlannedScope, PutTemplate, TemplateQuota,
+    Action, AutomationChange, Plan, NewPolicy, PlannedScope, PutTemplate, TemplateQuota,
 };
 use crate::decide::quota::policy::resolve;
 use crate::tree::{Planned, Template};
 use crate::{
-    Body, Command, Malformed, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State, as_said,
+    Body, Malformed, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State, as_said,
     malformed,
 };
 
@@ -33,11 +33,8 @@ pub struct Overlay {
 }
 
 impl Overlay {
-    /// From the command that would apply a plan. Its names and policies are checked against the present state.
-    pub fn new(present: &State, command: &Command) -> Result<Self, Rejection> {
-        let Action::ApplyPlan(Document { plan, rules, prune: None, .. }) = command.operation().action else {
-            unreachable!("a what-if does not prune")
-        };
+    /// The names and policies of the plan are checked against the present state. It prunes nothing.
+    pub fn new(present: &State, plan: &Plan) -> Result<Self, Rejection> {
         let mut overlay = Self { is_stale: true, ..Self::default() };
         let planned: BTreeSet<&Name> = plan.resources.iter().map(|resource| &resource.name).collect();
         for (position, template) in plan.templates.iter().enumerate() {
@@ -52,11 +49,11 @@ impl Overlay {
             overlay.add_resources(present, &planned, &format!("scopes[{position}]"), quotas)?;
             overlay.scopes.insert(scope.path.clone(), scope.clone());
         }
-        for (named, rule) in rules {
+        for (named, rule) in &plan.rules {
             overlay.rules.entry(named.scope.clone()).or_default().insert(named.name.clone(), rule.clone());
         }
         let of_scopes = plan.scopes.iter().filter_map(|scope| scope.template.as_ref());
-        let names: BTreeSet<&Name> = of_scopes.chain(rules.iter().map(|(_, rule)| &rule.template)).collect();
+        let names: BTreeSet<&Name> = of_scopes.chain(plan.rules.iter().map(|(_, rule)| &rule.template)).collect();
         for name in names {
             if !overlay.has_template(name) && present.template(name).is_none() {
                 return Err(Rejection::UnknownTemplate(name.clone()));
@@ -159,7 +156,7 @@ impl Overlay {
         let missing = self.fallbacks.values().filter(|template| is_missing(&template.name));
         for mut template in self.templates.values().chain(missing).cloned() {
             template.quotas.retain(|quota| resolved(&fork.state, &quota.resource, &quota.policy).is_some());
-            fork.force(&Command::PutTemplate(template));
+            fork.act(Action::PutTemplate(template));
         }
     }
 
@@ -177,7 +174,7 @@ impl Overlay {
         }
         for (name, rule) in self.rules.get(path).into_iter().flatten() {
             let named = Named { scope: path.clone(), name: name.clone() };
-            fork.force(&Command::Automation(Box::new(AutomationChange::PutRule(named, rule.clone()))));
+            fork.act(Action::Automation(Box::new(AutomationChange::PutRule(named, rule.clone()))));
         }
     }
 }

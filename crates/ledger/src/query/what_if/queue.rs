@@ -6,7 +6,7 @@ use std::sync::Arc;
 use super::report::{Report, Shift};
 use super::requests::lines_of;
 use super::{Replay, TICK_SLACK_MS};
-use crate::command::{HoldChange, Subject};
+use crate::command::{Action, HoldChange, HoldRef, Settlement};
 use crate::event::{QueueChange, WaitEnd};
 use crate::{Body, Command, Event, HoldId, LogTime, QuotaName, Rejection, Request, Revision, State};
 
@@ -54,7 +54,7 @@ impl Replay {
             Some(waiter) => (Status::Waiting, state.obstacle(waiter, state.time())),
             None => (Status::Granted(event.time), None),
         };
-        let (in_fact, actual_obstacle) = match event.flat().body {
+        let (in_fact, actual_obstacle) = match &event.body {
             Body::Rejected { rejection, .. } => (Status::Ungranted, Some(Rejection::clone(rejection))),
             Body::Queue(queue) => status(&self.actual, queue.hold),
             _ => (Status::Granted(event.time), None),
@@ -74,7 +74,7 @@ impl Replay {
 
     /// Before a recorded event is folded.
     pub(super) fn follow_actual_queue(&mut self, event: &Event) {
-        match event.flat().body {
+        match &event.body {
             Body::Expired { hold, .. } if self.actual.job_terms(*hold).acknowledge_by.is_some() => {
                 self.release_in_fork(*hold);
                 self.settle();
@@ -120,13 +120,12 @@ impl Replay {
 
     /// Whether a command is for a hold that the fork's queue has yet to grant, or that has ended sooner because of it.
     pub(super) fn is_out_of_step(&self, command: &Command) -> bool {
-        let (state, Subject::Hold(id)) = (&self.fork.state, command.subject()) else { return false };
-        let needs_no_hold = match command {
-            Command::Release(release) => release.lines.is_empty() && state.waiter(id).is_some(),
-            Command::UpdateHold(it) => {
-                !matches!(it.change, HoldChange::RunTime(_)) && state.waiter(id).is_some()
-            }
-            Command::CommitActual(_) => state.holds.unsettled.get(id).is_some(),
+        let &Action::Settle(HoldRef::Id(id), ref settlement) = &command.action else { return false };
+        let state = &self.fork.state;
+        let needs_no_hold = match settlement {
+            Settlement::Release(lines) => lines.is_empty() && state.waiter(id).is_some(),
+            Settlement::Update(change) => !matches!(change, HoldChange::RunTime(_)) && state.waiter(id).is_some(),
+            Settlement::Actual(_) => state.holds.unsettled.get(id).is_some(),
             _ => false,
         };
         self.rescheduled.contains(&id) && state.live_hold(id).is_none() && !needs_no_hold
@@ -149,7 +148,7 @@ fn is_victim(state: &State, hold: HoldId) -> bool {
 
 /// The waiter that an event takes out of the queue.
 fn dequeued(event: &Event) -> Option<(HoldId, Status)> {
-    match event.flat().body {
+    match &event.body {
         Body::Reserved(reserved) if event.cause.request().is_none() => {
             Some((reserved.hold, Status::Granted(event.time)))
         }

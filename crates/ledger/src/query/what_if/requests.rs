@@ -7,7 +7,7 @@ use quorate_base::reason;
 
 use super::report::Shift;
 use super::{Replay, queue};
-use crate::command::{Action, Batch, Line, Release, Reservation, Reserve, Subject, hold_mut};
+use crate::command::{Action, Batch, HoldRef, Reserve, Settlement, Subject};
 use crate::decide::lines::hold_named;
 use crate::decide::quota_name;
 use crate::event::QueueChange;
@@ -40,7 +40,7 @@ impl Replay {
     pub(super) fn release_in_fork(&mut self, hold: HoldId) {
         if let Some(hold) = self.id_in_fork(hold).filter(|hold| self.fork.state.lines_named(*hold).is_some())
         {
-            self.report.diverged += u64::from(!self.fork.force(&Command::Release(Release::all(hold))));
+            self.report.diverged += u64::from(!self.fork.force(&Command::release(hold)));
         }
     }
 
@@ -78,7 +78,7 @@ impl Replay {
                     self.begin_wait(id, request, event);
                 }
             }
-            if matches!(event.flat().body, Body::Reserved(reserved) if reserved.granted != grant.details().granted)
+            if matches!(&event.body, Body::Reserved(reserved) if reserved.granted != grant.details().granted)
             {
                 changed.extend(lines_of(&self.fork.state, from_ref(command)));
             }
@@ -124,7 +124,7 @@ impl Replay {
             self.begin_wait(hold, request, event);
         } else {
             let making =
-                commands.iter().filter(|command| matches!(command.verb(), "Reserve" | "CreateBooking"));
+                commands.iter().filter(|command| matches!(command.action.verb(), "Reserve" | "CreateBooking"));
             self.report.assumed_holds += making.count() as u64;
             self.report.add(Shift::Admitted, &request.actor, event.revision, lines, Some(rejection));
         }
@@ -134,7 +134,7 @@ impl Replay {
         if is_batch(request) {
             return self
                 .fork
-                .decide(Command::Batch(Batch::new(commands.to_vec()).expect("they come from a batch")));
+                .decide(Action::Batch(Batch::new(commands.to_vec()).expect("they come from a batch")).into());
         }
         self.auto_create(&commands[0]);
         self.fork.decide(commands[0].clone())
@@ -177,8 +177,8 @@ impl Replay {
     }
 
     fn names_what_exists(&self, command: &Command) -> bool {
-        match (command.operation().action, command.subject()) {
-            (Action::Reserve(Reservation { booking: Some(id), .. }), _) | (_, Subject::Booking(id)) => {
+        match (&command.action, command.action.subject()) {
+            (&Action::Reserve(Reserve { booking: Some(id), .. }), _) | (_, Subject::Booking(id)) => {
                 self.actual.booking(id).is_ok()
             }
             (_, Subject::Hold(id)) => self.actual.live_hold(id).is_some(),
@@ -188,55 +188,43 @@ impl Replay {
 
     /// The command with the ids of the fork; `None` if the fork never made its hold or booking, or not for now.
     fn translated(&self, command: &Command, event: &Event) -> Option<Command> {
-        // The condition was met, and the fork has other revisions.
-        if let Command::Conditional(conditional) = command {
-            return self.translated(&conditional.command, event);
-        }
-        let mut command = command.clone();
-        if let Some(hold) = hold_mut(&mut command) {
-            *hold = self.id_in_fork(*hold)?;
-        }
-        match &mut command {
-            Command::ByHoldKey(by_key) => {
-                let hold =
-                    hold_of(event).or_else(|| hold_named(&self.actual, by_key.hold(), event.time).ok())?;
-                return self.translated(&by_key.on(hold), event);
+        // The precondition was met, and the fork has other revisions.
+        let mut command = Command { if_unchanged: None, ..command.clone() };
+        match &mut command.action {
+            Action::Settle(hold, settlement) => {
+                let recorded = match *hold {
+                    HoldRef::Id(id) => id,
+                    _ => hold_of(event).or_else(|| hold_named(&self.actual, hold, event.time).ok())?,
+                };
+                let id = self.id_in_fork(recorded)?;
+                *hold = HoldRef::Id(id);
+                if let Settlement::Report(report) = settlement {
+                    // Its client would have spent no more than the lease that the plan gives it.
+                    let line = self.fork.state.live_hold(id).and_then(|lease| lease.lines.first());
+                    report.used = line.map_or(report.used, |line| report.used.min(line.live().number()));
+                }
             }
-            Command::Reserve(reserve) => {
+            Action::Reserve(reserve) => {
                 drop_preconditions(reserve);
+                if let Some(id) = &mut reserve.booking {
+                    *id = self.id_in_fork(*id)?;
+                }
                 if self.overlay.keeps_refusals
-                    && let Body::Reserved(reserved) = event.flat().body
+                    && let Body::Reserved(reserved) = &event.body
                     && let Some(granted) = &reserved.granted
                 {
                     reserve.cut_to(granted);
                 }
             }
-            Command::ReserveShared(shared) => {
-                drop_preconditions(&mut shared.reserve);
-                // Its client would have acknowledged a grant at any other time too.
-                shared.reserve.job.iter_mut().for_each(|job| job.acknowledge_within_ms = None);
-                if let Some(id) = &mut shared.booking {
-                    *id = self.id_in_fork(*id)?;
-                }
-            }
-            Command::ReserveBooked(booked) => {
-                drop_preconditions(&mut booked.reserve);
-                booked.booking = self.id_in_fork(booked.booking)?;
-            }
-            Command::ReportLease(report) => {
-                // Its client would have spent no more than the lease that the plan gives it.
-                let line = self.fork.state.live_hold(report.hold).and_then(|lease| lease.lines.first());
-                report.used = line.map_or(report.used, |line| report.used.min(line.live().number()));
-            }
-            Command::CancelBooking(id) => *id = self.id_in_fork(*id)?,
-            Command::ExtendBooking(extend) => extend.booking = self.id_in_fork(extend.booking)?,
+            Action::CancelBooking(id) => *id = self.id_in_fork(*id)?,
+            Action::ExtendBooking(extend) => extend.booking = self.id_in_fork(extend.booking)?,
             _ => {}
         }
         (!self.is_out_of_step(&command)).then_some(command)
     }
 
     fn actual_lines(&self, event: &Event) -> BTreeSet<QuotaName> {
-        match event.flat().body {
+        match &event.body {
             Body::Consumed(spend) => spend.lines.iter().map(|line| named(&line.path, &line.name)).collect(),
             _ => hold_of(event).into_iter().flat_map(|hold| lines_of_hold(&self.actual, hold)).collect(),
         }
@@ -246,44 +234,39 @@ impl Replay {
 /// Whether a command takes or returns quota, rather than configures it.
 pub(super) fn is_use(command: &Command) -> bool {
     matches!(
-        command.subject(),
+        command.action.subject(),
         Subject::Lines(_)
             | Subject::Amounts(_)
             | Subject::Hold(_)
-            | Subject::HoldKey(_)
+            | Subject::HoldKey
             | Subject::Booking(_)
     )
 }
 
 /// Whether limits can refuse such a use.
 fn is_demand(command: &Command) -> bool {
-    !matches!(command.verb(), "Release" | "Refund" | "CancelBooking" | "StartCost" | "UpdateHold")
+    !matches!(command.action.verb(), "Release" | "Refund" | "CancelBooking" | "StartCost" | "UpdateHold")
 }
 
 fn is_batch(request: &Request) -> bool {
-    matches!(request.command.subject(), Subject::Each(_))
+    matches!(request.command.action.subject(), Subject::Each(_))
 }
 
 fn parts_of<'a>(request: &Request, grant: &'a Grant) -> &'a [Grant] {
     if is_batch(request) { &grant.details().parts } else { from_ref(grant) }
 }
 
-/// The preconditions were met, and the fork numbers sequences differently. A newly admitted hold would keep its name.
+/// The preconditions were met, and the fork numbers sequences differently.
 fn drop_preconditions(reserve: &mut Reserve) {
-    reserve.job.iter_mut().for_each(|job| job.name = None);
-    if reserve.lines().iter().any(|line| line.if_sequence.is_some()) {
-        let lines: Vec<_> =
-            reserve.lines().iter().map(|line| Line { if_sequence: None, ..line.clone() }).collect();
-        let kept = (reserve.cost.take(), reserve.job.take());
-        *reserve = Reserve::with(lines, reserve.mode, reserve.commit, reserve.ttl_ms, reserve.tags.clone())
-            .expect("it was valid before")
-            .with_flags(reserve.flags);
-        (reserve.cost, reserve.job) = kept;
+    reserve.drop_sequences();
+    if let Some(job) = &mut reserve.job {
+        // A newly admitted hold would keep its name, and a client would have acknowledged a grant at any time.
+        (job.name, job.acknowledge_within_ms) = (None, None);
     }
 }
 
 fn made_by(event: &Event) -> Option<u64> {
-    match event.flat().body {
+    match &event.body {
         Body::Reserved(reserved) => Some(reserved.hold),
         Body::BookingCreated { id, .. } => Some(*id),
         Body::Queue(queue) if matches!(queue.change, QueueChange::Queued(_)) => Some(queue.hold),
@@ -292,18 +275,17 @@ fn made_by(event: &Event) -> Option<u64> {
 }
 
 fn hold_of(event: &Event) -> Option<HoldId> {
-    let event = event.flat();
-    match event.body {
+    match &event.body {
         Body::Reserved(_) => None,
         Body::Queue(queue) => Some(queue.hold),
-        _ => event.hold().or(event.actual_of),
+        _ => event.hold().or(event.details.actual_of),
     }
 }
 
 pub(super) fn lines_of(state: &State, commands: &[Command]) -> BTreeSet<QuotaName> {
     let mut all = BTreeSet::new();
     for command in commands.iter().filter(|command| is_demand(command)) {
-        match command.subject() {
+        match command.action.subject() {
             Subject::Lines(lines) => all.extend(lines.iter().map(|line| named(&line.scope, &line.resource))),
             Subject::Amounts(lines) => {
                 all.extend(lines.iter().map(|line| named(&line.scope, &line.resource)));

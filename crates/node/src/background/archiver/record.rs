@@ -1,10 +1,9 @@
 //! Keeps the ledger's record of the archive, and checks the archive against it.
 
 use quorate_engine::archive::{ArchiveError, Listing};
-use quorate_ledger::command::{AuditedOperation, OperationKind};
+use quorate_ledger::command::{Action, AuditedOperation, OperationKind};
 use quorate_ledger::state::Archived;
-use quorate_ledger::value::rules::ARCHIVE_RECORDS;
-use quorate_ledger::{Command, Revision};
+use quorate_ledger::{Revision};
 
 use super::Archiver;
 
@@ -14,11 +13,7 @@ const EXPIRY_STEPS: u64 = 32;
 impl Archiver {
     /// As the leader. The next round repeats a record that is not decided.
     pub(super) async fn record(&self, listing: &Listing) {
-        let Some(first) =
-            listing.first().filter(|_| ARCHIVE_RECORDS.holds_at(self.context.state().version()))
-        else {
-            return;
-        };
+        let Some(first) = listing.first() else { return };
         let record = self.context.state().archived();
         let (expired, cause) = match self.settings.expire_after_ms {
             _ if record.through == 0 => (first - 1, "they were not in the archive when its record began"),
@@ -47,7 +42,7 @@ impl Archiver {
             detail: detail.to_owned(),
             ..AuditedOperation::new(kind, self.context.id)
         };
-        let outcome = self.proposer.decide(Command::RecordOperation(Box::new(operation))).await;
+        let outcome = self.proposer.decide(Action::RecordOperation(Box::new(operation)).into()).await;
         outcome.is_some_and(|outcome| outcome.verdict.is_ok())
     }
 }

@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt as _, stream};
 use quorate_base::panics::Isolated;
-use quorate_ledger::command::{AuditedOperation, OperationKind};
-use quorate_ledger::{Command, RequestId};
+use quorate_ledger::command::{Action, AuditedOperation, OperationKind};
+use quorate_ledger::{RequestId};
 use quorate_proto::v1;
 
 use crate::service::write::prepare::{Door, identified};
@@ -48,7 +48,7 @@ impl Service {
     ) -> Result<v1::ExpireArchiveResponse, Failure> {
         let mut operation = AuditedOperation::new(OperationKind::ExpireArchive, self.node.id());
         operation.backup_revision = request.through_revision;
-        let command = Command::RecordOperation(Box::new(operation));
+        let command = Action::RecordOperation(Box::new(operation)).into();
         let request = identified(caller, RequestId::default(), command);
         let done = self.decide(caller, Door::Single, vec![request]).await.take()?;
         Ok(v1::ExpireArchiveResponse { revision: done.revision })

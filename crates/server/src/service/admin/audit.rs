@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_codec::batch::Prepared;
-use quorate_ledger::command::AuditedOperation;
-use quorate_ledger::{Command, RequestId};
+use quorate_ledger::command::{Action, AuditedOperation};
+use quorate_ledger::{RequestId};
 use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;
 
@@ -28,10 +28,7 @@ impl Service {
             ),
             None => (self.node.own_actor(), Arc::from(""), TIMEOUT),
         };
-        let command = Command::RecordOperation(Box::new(operation.clone()));
-        if self.node.state().version() < command.since() {
-            return;
-        }
+        let command = Action::RecordOperation(Box::new(operation.clone())).into();
         let request = Prepared::new(RequestId::default(), Arc::clone(&actor), reason, command);
         let problem = match Box::pin(self.decide_unredacted(request, now + timeout))
             .await

@@ -40,9 +40,7 @@ impl Service {
         request: v1::GetClusterSettingsRequest,
     ) -> Result<v1::GetClusterSettingsResponse, Failure> {
         let state = self.view(caller, request.read).await?;
-        // Without newer ones, so that the answer can be sent back as an update.
-        let known = Setting::ALL.iter().copied().filter(|setting| setting.since() <= state.version().max(13));
-        let settings = Some(settings::encode(&state.settings().only(known)));
+        let settings = Some(settings::encode(&state.settings().only(Setting::ALL.iter().copied())));
         Ok(v1::GetClusterSettingsResponse {
             settings,
             revision: state.revision(),

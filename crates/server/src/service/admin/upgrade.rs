@@ -1,9 +1,9 @@
 //! The cluster version: where a new cluster starts, and raising it.
 
 use quorate_codec::access::encode_hash;
-use quorate_ledger::command::UpgradeCluster;
-use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
-use quorate_ledger::{Command, Malformed, Outcome, RequestId, Revision};
+use quorate_ledger::command::{Action, UpgradeCluster};
+use quorate_ledger::value::version::{NEWEST, OLDEST, OLDEST_SERVED, Version};
+use quorate_ledger::{Malformed, Outcome, RequestId, Revision};
 use quorate_node::{Error, ErrorKind, Times};
 use quorate_proto::v1;
 use tokio::time::Instant;
@@ -15,9 +15,6 @@ use crate::service::{Caller, Command as _, DEFAULT_TIMEOUT, Failure, Service};
 const ROUNDS: u8 = 3;
 
 impl Service {
-    pub(crate) fn cluster_version(&self) -> quorate_ledger::value::version::Version {
-        self.node.state().version()
-    }
 
     pub(in crate::service) async fn initialize(
         &self,
@@ -42,16 +39,13 @@ impl Service {
         let mut nodes = self.node.status(false).await.nodes;
         // Forming refuses these, and says why.
         nodes.retain(|node| node.role() != v1::Role::Unreachable);
-        if let Some(version) = wanted {
-            check_members(&nodes, version)?;
-        }
+        check_members(&nodes, wanted.unwrap_or(OLDEST_SERVED))?;
         let _forming = self.node.formation().begin().await;
         let members = self.node.initialize().await?;
         // Asked again: a member may have started in between.
         let nodes = self.node.status(false).await.nodes;
         let version =
             wanted.unwrap_or_else(|| nodes.iter().filter_map(max_version).fold(NEWEST, Version::min));
-        if version > OLDEST {
             let raised = async {
                 let times = self.leader_times(caller).await?;
                 check_members(&nodes, version)?;
@@ -65,8 +59,7 @@ impl Service {
                 );
                 Error::new(ErrorKind::Unavailable, problem)
             })?;
-        }
-        if let Some(hash) = self.gate.first_token.filter(|_| version > OLDEST) {
+        if let Some(hash) = self.gate.first_token {
             let init = v1::InitAuthRequest { token_hash: encode_hash(&hash), ..Default::default() };
             Box::pin(init.execute(self, &self.without_doubt(caller)?)).await.map_err(|failure| {
                 let cause = failure.detail(usize::MAX).message;
@@ -109,7 +102,7 @@ impl Service {
         }
         let mut response =
             v1::UpgradeClusterResponse { previous_version, version, revision, reopened_from_ms: 0 };
-        for round in (0..ROUNDS).take_while(|_| version > OLDEST) {
+        for round in 0..ROUNDS {
             let command = UpgradeCluster::to(version)?;
             let command = match self.unused_ids(times.day, caller.deadline).await? {
                 Some(unused) => command.reopening(unused)?,
@@ -137,7 +130,7 @@ impl Service {
         // The node makes the id, and by log time: an entry that is refused for the age of its id would leave the
         // cluster at its version, with a command in the log that the older release cannot read.
         let id = RequestId::made_at(times.log, u128::from(round) << 32 | u128::from(command.version()));
-        let request = identified(caller, id, Command::UpgradeCluster(command));
+        let request = identified(caller, id, Action::UpgradeCluster(command).into());
         let Outcome { revision, replayed, verdict } = self.node.decide(request, caller.deadline).await?;
         verdict.map(|_| revision).map_err(|rejection| Failure::rejected(rejection, revision, replayed))
     }
@@ -147,14 +140,14 @@ impl Service {
 fn supported(field: &str, version: u32) -> Result<Option<Version>, Malformed> {
     match version {
         0 => Ok(None),
-        OLDEST..=NEWEST => Ok(Some(version)),
-        _ => Err(Malformed::new(field, format!("is {version}; this node supports {OLDEST} to {NEWEST}"))),
+        OLDEST_SERVED..=NEWEST => Ok(Some(version)),
+        _ => Err(Malformed::new(field, format!("is {version}; this node serves {OLDEST_SERVED} to {NEWEST}"))),
     }
 }
 
-/// `None` for a node that does not answer. The release that knows only the oldest version reports none.
+/// `None` for a node that does not answer.
 fn max_version(node: &v1::NodeStatus) -> Option<Version> {
-    (node.role() != v1::Role::Unreachable).then_some(node.max_cluster_version.max(OLDEST))
+    (node.role() != v1::Role::Unreachable).then_some(node.max_cluster_version)
 }
 
 fn check_members(nodes: &[v1::NodeStatus], version: Version) -> Result<(), Error> {
@@ -190,12 +183,12 @@ mod tests {
             ..Default::default()
         };
         let nodes =
-            [node(1, v1::Role::Leader, 13), node(2, v1::Role::Learner, 0), node(3, v1::Role::Unreachable, 0)];
-        assert_eq!(check_members(&nodes[..1], 13), Ok(()));
-        assert_eq!(check_members(&nodes[..2], 12), Ok(()));
-        let problem = check_members(&nodes, 13).expect_err("two are in the way").problem;
+            [node(1, v1::Role::Leader, 17), node(2, v1::Role::Learner, 16), node(3, v1::Role::Unreachable, 0)];
+        assert_eq!(check_members(&nodes[..1], 17), Ok(()));
+        assert_eq!(check_members(&nodes[..2], 16), Ok(()));
+        let problem = check_members(&nodes, 17).expect_err("two are in the way").problem;
         assert!(
-            problem.contains("node 2 supports up to 12") && problem.contains("node 3 does not"),
+            problem.contains("node 2 supports up to 16") && problem.contains("node 3 does not"),
             "{problem}"
         );
         assert!(!problem.contains("node 1"), "{problem}");

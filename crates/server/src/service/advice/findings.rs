@@ -6,9 +6,9 @@ use std::time::Duration;
 
 use quorate_base::panics::{Isolated, isolate};
 use quorate_ledger::automation::{AlertKind, ConditionKey, Monitor, Named, Placed};
-use quorate_ledger::command::AutomationChange;
+use quorate_ledger::command::{Action, AutomationChange};
 use quorate_ledger::outcome::QuotaName;
-use quorate_ledger::{Command, Path, Revision, Scope};
+use quorate_ledger::{Path, Revision, Scope};
 use tokio::time::{Instant, sleep};
 
 use crate::service::call::page;
@@ -87,7 +87,7 @@ impl Service {
                         };
                         // It is rejected only if the alert has moved or gone.
                         self.node
-                            .decide_own(Command::Automation(Box::new(finding)))
+                            .decide_own(Action::Automation(Box::new(finding)).into())
                             .await
                             .filter(|outcome| outcome.verdict.is_ok())?;
                     }

@@ -63,8 +63,8 @@ impl<'a> Iterator for Walk<'a> {
 #[cfg(test)]
 mod tests {
     use quorate_ledger::apply::{Stamp, apply};
-    use quorate_ledger::command::CreateScope;
-    use quorate_ledger::{Command, Labels, Request, RequestId};
+    use quorate_ledger::command::{Action, CreateScope};
+    use quorate_ledger::{Labels, Request, RequestId};
 
     use super::*;
 
@@ -76,13 +76,13 @@ mod tests {
         let mut state = State::default();
         for (number, text) in (1u64..).zip(paths) {
             let id = RequestId::from_bytes((u128::from(number) << 80 | 7 << 76 | 0b10 << 62).to_be_bytes());
-            let command = Command::CreateScope(CreateScope {
+            let command = Action::CreateScope(CreateScope {
                 path: path(text),
                 kind: None,
                 labels: Labels::default(),
                 schema: None,
                 child_policy: None,
-            });
+            }).into();
             let request = Request {
                 id: id.expect("a UUIDv7"),
                 fingerprint: [0; 16],

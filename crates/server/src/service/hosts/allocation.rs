@@ -12,6 +12,7 @@ use quorate_ledger::{Malformed, Path, State};
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
+use crate::service::call::normalize::text;
 use crate::service::call::normalize::amounts::{self, Units};
 use crate::service::read::explain::Asking;
 use crate::service::read::quota::available::available;
@@ -93,7 +94,7 @@ impl Service {
     ) -> Result<v1::CheckAllocationResponse, Failure> {
         let (holders, preemptible) = (reserve.largest_holders as usize, reserve.preemptible);
         let mut message = Message::Reserve(reserve);
-        self.normalize_text(&mut message)?;
+        text::command(&mut message)?;
         let has_suffixes = amounts::spell_out(&mut message)?;
         let time = self.reach_present(caller, read).await?;
         if has_suffixes {

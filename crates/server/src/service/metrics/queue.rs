@@ -45,7 +45,7 @@ impl QueueCounters {
     }
 
     pub(super) fn note(&self, event: &Event) {
-        if let Body::Queue(queue) = event.body.plain() {
+        if let Body::Queue(queue) = &event.body {
             match queue.change {
                 QueueChange::Dequeued(WaitEnd::Cancelled) => self.cancelled.inc(),
                 QueueChange::Dequeued(WaitEnd::TimedOut) => self.timed_out.inc(),
@@ -58,8 +58,7 @@ impl QueueCounters {
                 | QueueChange::Acknowledged
                 | QueueChange::Overdue => {}
             }
-        } else if let Some(scheduled) = event.body.itemization().and_then(|items| items.scheduled.as_ref())
-            && let Some((queued_at, _)) = scheduled.queued
+        } else if let Some((queued_at, _)) = event.details.queued
         {
             self.waits.observe(seconds_between(queued_at, event.time));
         }

@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_base::long_work::aside_if;
+use quorate_ledger::command::{Action, Settlement};
 use quorate_ledger::outcome::{Charging, Note};
 use quorate_ledger::{Command, Grant, Outcome, Revision};
 use quorate_node::Read;
@@ -20,16 +21,14 @@ const EVENTS_PER_READ: usize = 256;
 /// Whether the answer to a command has a charge, or that to one of its parts.
 #[inline]
 pub(super) fn has_charge(command: &Command) -> bool {
-    match command {
-        Command::Consume(_) | Command::Commit(_) | Command::CommitAndClose(_) | Command::CommitActual(_) => {
-            true
-        }
-        Command::ReportLease(_) | Command::Refund(_) | Command::Resize(_) => true,
-        Command::Reserve(reserve) => reserve.commit || reserve.cost.is_some(),
-        Command::Keyed(keyed) => has_charge(keyed.command()),
-        Command::ByHoldKey(by_key) => has_charge(by_key.command()),
-        Command::Forced(forced) => has_charge(forced.command()),
-        Command::Batch(batch) => batch.commands().iter().any(has_charge),
+    match &command.action {
+        Action::Consume(_) | Action::Refund(_) => true,
+        Action::Settle(_, settlement) => matches!(
+            settlement,
+            Settlement::Commit(_) | Settlement::Actual(_) | Settlement::Report(_) | Settlement::Resize(_)
+        ),
+        Action::Reserve(reserve) => reserve.commit || reserve.cost.is_some(),
+        Action::Batch(batch) => batch.commands().iter().any(has_charge),
         _ => false,
     }
 }

@@ -2,7 +2,7 @@
 
 use quorate_document::literal::{check_label, check_path};
 use quorate_ledger::automation::AssignmentRule;
-use quorate_ledger::command::{AutomationChange, NewPolicy, Plan, SetPrice};
+use quorate_ledger::command::{Action, AutomationChange, NewPolicy, Plan, SetPrice};
 use quorate_ledger::outcome::Note;
 use quorate_ledger::{Command, Labels, Outcome, Path};
 
@@ -38,24 +38,17 @@ struct Search(Vec<String>);
 
 impl Search {
     fn command(&mut self, command: &Command) {
-        match command.unkeyed() {
-            Command::CreateScope(command) => self.path(&command.path),
-            Command::MoveScope(command) => self.path(&command.to),
-            Command::SetQuota(command) => self.policy(&command.policy),
-            Command::SetPrice(price) => self.price(price),
-            Command::PutTemplate(template) => template.quotas.iter().for_each(|it| self.policy(&it.policy)),
-            Command::Automation(change) if let AutomationChange::PutRule(_, rule) = &**change => {
+        match &command.action {
+            Action::CreateScope(command) => self.path(&command.path),
+            Action::MoveScope(command) => self.path(&command.to),
+            Action::SetQuota(command) => self.policy(&command.policy),
+            Action::SetPrice(price) => self.price(price),
+            Action::PutTemplate(template) => template.quotas.iter().for_each(|it| self.policy(&it.policy)),
+            Action::Automation(change) if let AutomationChange::PutRule(_, rule) = &**change => {
                 self.rule(rule);
             }
-            Command::ApplyPlan(plan) => self.plan(plan),
-            Command::ApplyAndPrune(command) => self.plan(&command.plan),
-            Command::ApplyWithGrants(command) => {
-                self.command(command.plan());
-                command.rules().iter().for_each(|(_, rule)| self.rule(rule));
-                command.supplement().prices.iter().for_each(|price| self.price(price));
-            }
-            Command::Forced(forced) => self.command(forced.command()),
-            Command::Batch(batch) => batch.commands().iter().for_each(|part| self.command(part)),
+            Action::ApplyPlan(plan) => self.plan(plan),
+            Action::Batch(batch) => batch.commands().iter().for_each(|part| self.command(part)),
             _ => {}
         }
     }
@@ -66,6 +59,8 @@ impl Search {
             self.path(&scope.path);
             scope.quotas.iter().for_each(|it| self.policy(&it.policy));
         }
+        plan.rules.iter().for_each(|(_, rule)| self.rule(rule));
+        plan.prices.iter().for_each(|price| self.price(price));
     }
 
     fn path(&mut self, path: &Path) {

@@ -7,7 +7,7 @@ use std::time::Duration;
 
 use quorate_base::long_work::aside_if;
 use quorate_base::panics::isolate;
-use quorate_ledger::command::Plan;
+use quorate_ledger::command::{Action, Plan};
 use quorate_ledger::{Command, Name, Path, Revision, State};
 use quorate_node::Read;
 use tokio::time::Instant;
@@ -73,15 +73,12 @@ impl Service {
     pub(super) fn new_names<'a>(&self, commands: impl IntoIterator<Item = &'a Command>) -> NewNames {
         let mut names = Vec::new();
         for (position, command) in commands.into_iter().enumerate() {
-            match command.unkeyed() {
-                Command::CreateScope(command) => names.push((position, NewName::Scope(command.path.clone()))),
-                Command::MoveScope(command) => names.push((position, NewName::Scope(command.to.clone()))),
-                Command::RegisterResource(new) => names.push((position, NewName::Resource(new.name.clone()))),
-                Command::Batch(batch) => names.extend(self.new_names(batch.commands()).0),
-                Command::ApplyPlan(plan) => names.extend(self.planned_names(position, plan)),
-                Command::ApplyWithGrants(command) => names
-                    .extend(self.new_names([command.plan()]).0.into_iter().map(|(_, name)| (position, name))),
-                Command::ApplyAndPrune(command) => names.extend(self.planned_names(position, &command.plan)),
+            match &command.action {
+                Action::CreateScope(command) => names.push((position, NewName::Scope(command.path.clone()))),
+                Action::MoveScope(command) => names.push((position, NewName::Scope(command.to.clone()))),
+                Action::RegisterResource(new) => names.push((position, NewName::Resource(new.name.clone()))),
+                Action::Batch(batch) => names.extend(self.new_names(batch.commands()).0),
+                Action::ApplyPlan(plan) => names.extend(self.planned_names(position, plan)),
                 _ => {}
             }
         }

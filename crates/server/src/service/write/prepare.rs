@@ -5,7 +5,7 @@ use std::sync::Arc;
 use quorate_codec::batch::Prepared;
 use quorate_codec::command::sent::Sent;
 use quorate_codec::command::{self, Message};
-use quorate_ledger::command::{LEADER_ONLY, NO_UPGRADE_IN_BATCH};
+use quorate_ledger::command::{Action, LEADER_ONLY, NO_UPGRADE_IN_BATCH};
 use quorate_ledger::{Command, Malformed, Rejection, RequestId};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
@@ -14,6 +14,7 @@ use super::budget::BudgetQuery;
 use super::identity;
 use super::keys::IssuedKey;
 use crate::service::call::normalize::amounts::{self, Units};
+use crate::service::call::normalize::text;
 use crate::service::read::explain::Asking;
 use crate::service::{Caller, Failure, Service};
 
@@ -91,7 +92,7 @@ impl<'a> Preparation<'a> {
         let needs_units = match &mut sent {
             Sent::Plain { tag, request } => {
                 envelope.tag = *tag;
-                if let Command::Reserve(reserve) = request.request.command.unkeyed()
+                if let Action::Reserve(reserve) = &request.request.command.action
                     && let Some(tags) = &reserve.tags
                 {
                     envelope.asking.labels = tags.labels.clone();
@@ -114,10 +115,7 @@ impl<'a> Preparation<'a> {
 
     /// The steps that need no current state. Returns whether an amount needs its unit.
     fn check(&mut self, message: &mut Message, envelope: &mut Envelope) -> Result<bool, Failure> {
-        // An atomic batch has one fingerprint, so its text is normalised as a whole.
-        if self.door != Door::Atomic {
-            self.service.normalize_text(message)?;
-        }
+        text::command(message)?;
         self.service.check_alert(self.caller, message)?;
         envelope.key = IssuedKey::complete(self.caller, self.door, message);
         envelope.asking = Asking::of(message);

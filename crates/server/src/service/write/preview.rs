@@ -4,7 +4,8 @@ use std::sync::Arc;
 
 use quorate_codec::{event, view};
 use quorate_ledger::access::{Permission, Rights};
-use quorate_ledger::command::Subject;
+use quorate_ledger::command::{Subject, check_served};
+use quorate_ledger::value::version::OLDEST_SERVED;
 use quorate_ledger::{self as ledger, Command, Granted, RequestId, State};
 use quorate_proto::v1;
 
@@ -32,6 +33,11 @@ impl Service {
         id: RequestId,
         mut command: Command,
     ) -> Result<Answers<'a>, Failure> {
+        if self.node.cluster_version() < OLDEST_SERVED {
+            Box::pin(self.node.linearize(caller.deadline)).await?;
+            let state = self.node.state();
+            check_served(state.version()).map_err(|rejection| Failure::not_found(rejection, state.revision()))?;
+        }
         let lookup = Box::pin(self.attach_receipts(&mut command, caller.deadline)).await;
         let (actor, reason) = (Arc::clone(&caller.actor), Arc::clone(&caller.reason));
         let request = ledger::Request { id, fingerprint: Default::default(), actor, reason, command };
@@ -85,7 +91,7 @@ fn preview(state: &State, rights: &Rights, applied: &ledger::Applied, request: &
         add_lasting_limits(state, happened, &mut message);
         message
     });
-    let quota = match request.command.subject() {
+    let quota = match request.command.action.subject() {
         Subject::Quota(scope, resource) => {
             let found = state.scope_at(scope).zip(state.resource_id(resource));
             // The sight of a command includes scopes that its caller may not view.

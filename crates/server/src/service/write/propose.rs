@@ -1,9 +1,8 @@
-//! The second step of a write: gives commands their ids and receipts, and has the node decide them. A command that the
-//! cluster version lacks never reaches the log, where it would stop a member with an older release.
+//! The second step of a write: gives commands their ids and receipts, and has the node decide them.
 
 use quorate_codec::batch::Prepared;
-use quorate_ledger::value::version::{OLDEST, Version};
-use quorate_ledger::{Outcome, Revision};
+use quorate_ledger::value::version::OLDEST_SERVED;
+use quorate_ledger::Outcome;
 use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;
 
@@ -60,16 +59,12 @@ impl Service {
     }
 
     async fn propose(&self, mut requests: Vec<Prepared>, deadline: Instant) -> Vec<Result<Outcome, Error>> {
-        let needed = requests.iter().map(|prepared| prepared.request.since()).fold(OLDEST, Version::max);
-        if needed == OLDEST {
-            return self.node.decide_all(requests, deadline).await;
+        // This replica may not have applied the upgrade yet, or the cluster may be in the middle of being formed.
+        if self.node.cluster_version() < OLDEST_SERVED
+            && let Err(error) = Box::pin(self.node.linearize(deadline)).await
+        {
+            return vec![Err(Error::new(ErrorKind::Untried, format!("it was not tried: {error}"))); requests.len()];
         }
-        let (version, revision) = match Box::pin(self.version_for(needed, deadline)).await {
-            Ok(found) => found,
-            Err(error) => return vec![Err(error); requests.len()],
-        };
-        let refusals: Vec<_> = requests.iter().map(|request| refusal(request, version, revision)).collect();
-        requests.retain(|prepared| prepared.request.since() <= version);
         let mut lookups = Vec::new();
         for (position, prepared) in requests.iter_mut().enumerate() {
             if prepared.request.command.named_charges().next().is_some() {
@@ -78,26 +73,6 @@ impl Service {
         }
         let mut decided = self.node.decide_all(requests, deadline).await;
         lookups.into_iter().for_each(|(position, lookup)| lookup.explain(&mut decided[position]));
-        let mut decided = decided.into_iter();
-        let result =
-            |refusal: Option<_>| refusal.map(Ok).or_else(|| decided.next()).expect("each has a result");
-        refusals.into_iter().map(result).collect()
+        decided
     }
-
-    /// The cluster version and a revision at which it holds. It never falls, so only a replica that is below `needed`
-    /// has to find out whether it lags.
-    async fn version_for(&self, needed: Version, deadline: Instant) -> Result<(Version, Revision), Error> {
-        if self.node.state().version() < needed {
-            let untried = |error| Error::new(ErrorKind::Untried, format!("it was not tried: {error}"));
-            self.node.linearize(deadline).await.map_err(untried)?;
-        }
-        let state = self.node.state();
-        Ok((state.version(), state.revision()))
-    }
-}
-
-/// What the ledger would answer to a command of a later version.
-fn refusal(prepared: &Prepared, version: Version, revision: Revision) -> Option<Outcome> {
-    let rejection = prepared.request.check_version(version).err()?;
-    Some(Outcome { revision, replayed: false, verdict: Err(Box::new(rejection)) })
 }

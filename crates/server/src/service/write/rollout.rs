@@ -11,13 +11,15 @@ use quorate_base::long_work::wait_aside;
 use quorate_base::panics::{Isolated, isolate};
 use quorate_codec::command::Message;
 use quorate_codec::{command, event, plan};
+use quorate_ledger::command::Action;
 use quorate_ledger::query::rollout;
-use quorate_ledger::{Command, Event, LogTime, Malformed, Revision, State};
+use quorate_ledger::{Event, LogTime, Malformed, Revision, State};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{timeout, timeout_at};
 
+use crate::service::call::normalize::text;
 use crate::service::access::Need;
 use crate::service::call::normalize::amounts::{self, Units};
 use crate::service::call::size;
@@ -130,17 +132,17 @@ impl Service {
         // The semaphore bounds it, so it takes none of the few threads that the node's own long work has.
         wait_aside(|| {
             let message = self.normalized(&state, request.plan)?;
-            let command = plan::decode_command(message, request.prune, rollout::MAX_ITEMS)?;
+            let plan = plan::decode(message, request.prune, rollout::MAX_ITEMS)?;
             Ok(match request.diff {
                 true => {
-                    let changes = rollout::difference(&mut state, time, actor, command).map_err(rejected)?;
+                    let changes = rollout::difference(&mut state, time, actor, plan).map_err(rejected)?;
                     let mut changes = changes.into_iter().map(|change| encode(&state, &change)).collect();
                     caller.sight.events(&mut changes);
                     events(revision, changes)
                 }
                 false => parts(
                     revision,
-                    rollout::parts(state, time, actor, command, part_bytes).map_err(rejected)?,
+                    rollout::parts(state, time, actor, plan, part_bytes).map_err(rejected)?,
                 ),
             })
         })
@@ -149,7 +151,7 @@ impl Service {
     /// The plan as `ApplyPlan` would read it.
     fn normalized(&self, state: &State, plan: Option<v1::Plan>) -> Result<v1::Plan, Failure> {
         let mut message = Message::ApplyPlan(v1::ApplyPlanRequest { plan, ..Default::default() });
-        self.normalize_text(&mut message)?;
+        text::command(&mut message)?;
         if amounts::spell_out(&mut message)? {
             Units::atomic().convert(state, &mut message)?;
         }
@@ -241,15 +243,9 @@ fn parts(revision: Revision, parts: Vec<rollout::Part>) -> Responses {
     let first = summary.clone();
     let parts = parts.into_iter().map(move |part| {
         let mut message = v1::PlanPart { changed: count(part.changes), ..Default::default() };
-        match &part.command {
-            Command::ApplyPlan(part) => message.plan = Some(plan::encode(part)),
-            Command::ApplyWithGrants(_) => {
-                let Message::ApplyPlan(request) = command::encode(&part.command) else {
-                    unreachable!("it does not prune")
-                };
-                message.plan = request.plan;
-            }
-            Command::Batch(batch) => {
+        match &part.command.action {
+            Action::ApplyPlan(part) => message.plan = Some(plan::encode(part)),
+            Action::Batch(batch) => {
                 let one = |deletion| v1::BatchCommand { tag: 0, command: Some(command::encode(deletion)) };
                 message.deletions = batch.commands().iter().map(one).collect();
             }

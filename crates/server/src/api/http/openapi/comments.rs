@@ -18,7 +18,7 @@ pub(super) fn of_field(field: &FieldDescriptor) -> String {
     let (comment, options) = (of(&field.parent_file(), field.path()), field.options());
     let since =
         options.extensions().find(|(option, _)| option.name() == "since").and_then(|(_, it)| it.as_u32());
-    match since.filter(|since| *since > quorate_ledger::value::version::OLDEST) {
+    match since {
         Some(since) => format!("{comment} Needs cluster version {since}.").trim_start().to_owned(),
         None => comment,
     }

@@ -9,7 +9,6 @@ use prost_reflect::{DynamicMessage, ReflectMessage as _};
 use quorate_base::reason;
 use quorate_ledger::Malformed;
 use quorate_ledger::tree::PolicyField;
-use quorate_ledger::value::rules;
 use quorate_proto::rest::v1 as rest;
 use quorate_proto::{FieldMask, v1};
 
@@ -220,7 +219,7 @@ pub(super) async fn replace(call: Call) -> Answer {
     let policy = Some(whole_policy_of(&call)?);
     // Only a mask clears label caps.
     let has_label_caps = policy_of(&call).1.iter().any(|field| field == "label_caps");
-    let update_mask = (has_label_caps && rules::LABEL_CAPS.holds_at(call.service().cluster_version()))
+    let update_mask = has_label_caps
         .then(|| FieldMask { paths: PolicyField::named().map(|(_, name)| name.to_owned()).collect() });
     change(&call, v1::SetQuotaRequest { policy, update_mask, ..command_of(&call)? }, None).await
 }

@@ -96,6 +96,7 @@ fn figures(probe: Probe<'_>, sight: &Sight) -> v1::QuotaStanding {
         raised: scope.quota(resource).and_then(Quota::approved_increase).and_then(encode_raise),
         open_increase_id: scope.quota(resource).and_then(Quota::open_increase).map_or(0, |it| it.id),
         unknown_cost: probe.unknown_cost().is_some(),
+        max_run_ms: probe.max_run_ms().unwrap_or(0),
         credit_balance: credits.map(|meter| text(meter.balance)),
         debt: credits.map(|meter| text(meter.debt + meter.arrears)),
         ..Default::default()

@@ -5,7 +5,6 @@ use quorate_codec::number;
 use quorate_ledger::outcome::Blocking;
 use quorate_ledger::query::{NeededIncrease, Probe};
 use quorate_ledger::tree::IncreaseTarget;
-use quorate_ledger::value::rules::{INCREASE_TARGETS, INCREASES};
 use quorate_ledger::{Amount, Path, ResourceKind, State};
 use quorate_proto::v1::{self, ConstraintKind, Remedy};
 use rust_decimal::RoundingStrategy::AwayFromZero;
@@ -73,12 +72,7 @@ pub(super) fn explain(
 /// The limit of a pool is its hardware, which no approval adds to.
 fn is_offered(state: &State, asker: Asker<'_>, needed: &NeededIncrease, constraint: &v1::Constraint) -> bool {
     asker.sight.sees(state.scope(needed.place.0).path.as_str())
-        && match needed.target {
-            IncreaseTarget::Limit => {
-                INCREASES.holds_at(state.version()) && constraint.kind() != ConstraintKind::Pool
-            }
-            IncreaseTarget::Cap(..) | IncreaseTarget::Guarantee => INCREASE_TARGETS.holds_at(state.version()),
-        }
+        && (needed.target != IncreaseTarget::Limit || constraint.kind() != ConstraintKind::Pool)
 }
 
 fn suggestion(

@@ -15,6 +15,7 @@ use quorate_proto::v1;
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout_at};
 
+use crate::service::call::normalize::text;
 use crate::service::call::normalize::amounts::{self, Units};
 use crate::service::{Caller, Failure, Service};
 
@@ -145,13 +146,13 @@ impl Service {
 
     fn overlay_of(&self, message: Option<v1::Plan>, revision: Revision) -> Result<Overlay, Failure> {
         let mut message = Message::ApplyPlan(v1::ApplyPlanRequest { plan: message, ..Default::default() });
-        self.normalize_text(&mut message)?;
+        text::command(&mut message)?;
         if amounts::spell_out(&mut message)? {
             Units::atomic().convert(&self.node.state(), &mut message)?;
         }
         let Message::ApplyPlan(request) = message else { unreachable!("it stays what it is") };
-        let command = plan::decode_command(request.plan.unwrap_or_default(), false, MAX_PLAN_ITEMS)?;
-        Overlay::new(&self.node.state(), &command)
+        let plan = plan::decode(request.plan.unwrap_or_default(), false, MAX_PLAN_ITEMS)?;
+        Overlay::new(&self.node.state(), &plan)
             .map_err(|rejection| Failure::rejected(Box::new(rejection), revision, false))
     }
 

@@ -1,21 +1,12 @@
 //! Names and texts: NFC, and no trailing slash on a path.
-//!
-//! The paths and names that cluster version 12 has are canonical already. Its *free text* (tags and prose) need not
-//! be, so that is left as it was sent wherever version 12 decides it, or has decided it.
 
 use std::borrow::Cow;
 use std::fmt;
 
-use quorate_codec::batch::fingerprint;
-use quorate_codec::command;
 use quorate_codec::command::Message;
-use quorate_ledger::command::EXTENDED_SINCE;
 use quorate_ledger::value::check_printable;
-use quorate_ledger::{Command, Malformed};
-use quorate_proto::v1;
+use quorate_ledger::Malformed;
 use unicode_normalization::{UnicodeNormalization as _, is_nfc};
-
-use crate::service::Service;
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(crate) enum Kind {
@@ -91,7 +82,7 @@ fn free_text(message: &mut impl Texts) -> Result<(), Malformed> {
     })
 }
 
-/// Normalises a query. Returns it with its free text as it was sent, if that differs: version 12 stored it so.
+/// Normalises a query. Returns it with its free text as it was sent, if that differs: cluster version 12 stored free text without normalising it.
 pub(in crate::service) fn query<Q: Texts + Clone>(query: &mut Q) -> Option<Q> {
     let as_sent = names(query).then(|| query.clone())?;
     let mut differs = false;
@@ -102,57 +93,17 @@ pub(in crate::service) fn query<Q: Texts + Clone>(query: &mut Q) -> Option<Q> {
     differs.then_some(as_sent)
 }
 
-impl Service {
-    /// Normalises a command that still has its request id.
-    pub(in crate::service) fn normalize_text(&self, message: &mut Message) -> Result<(), Malformed> {
-        if !names(message) {
-            return Ok(());
-        }
-        let mut as_sent = message.clone();
-        let id = command::take_request_id(&mut as_sent);
-        if self.is_of_version_12(&id, command::decode(as_sent)) { Ok(()) } else { free_text(message) }
-    }
-
-    /// The same for the commands of an atomic batch.
-    pub(in crate::service) fn normalize_batch_text(
-        &self,
-        batch: &mut v1::BatchRequest,
-    ) -> Result<(), Malformed> {
-        if !names(batch)
-            || self.is_of_version_12(&batch.request_id, command::decode_batch(batch.commands.clone()))
-        {
-            return Ok(());
-        }
-        let messages = batch.commands.iter_mut().enumerate();
-        messages.filter_map(|(index, part)| Some((index, part.command.as_mut()?))).try_for_each(
-            |(index, message)| {
-                let field = command::field(message);
-                free_text(message).map_err(|error| within(format_args!("commands[{index}].{field}"), error))
-            },
-        )
-    }
-
-    /// Whether a command must keep the fingerprint that it has as it was sent: the cluster is at version 12, or this
-    /// is a retry from before the upgrade.
-    fn is_of_version_12(&self, id: &str, as_sent: Result<Command, Malformed>) -> bool {
-        let Some(as_sent) = as_sent.ok().filter(|command| command.extended_text().is_none()) else {
-            return false;
-        };
-        let first = {
-            let state = self.node.state();
-            if state.version() < EXTENDED_SINCE {
-                return true;
-            }
-            command::request_id(id).ok().and_then(|id| Some(state.decided(id)?.fingerprint))
-        };
-        first.is_some_and(|first| first == fingerprint(&as_sent))
-    }
+/// Normalises a command.
+pub(in crate::service) fn command(message: &mut Message) -> Result<(), Malformed> {
+    if names(message) { free_text(message) } else { Ok(()) }
 }
 
 #[cfg(test)]
 mod tests {
     use quorate_describe::escape::is_unprintable;
     use quorate_ledger::value::unprintable_class;
+
+    use quorate_proto::v1;
 
     use super::*;
 

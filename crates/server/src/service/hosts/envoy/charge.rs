@@ -2,7 +2,7 @@
 
 use quorate_base::reason;
 use quorate_config::envoy::DescriptorRule;
-use quorate_ledger::command::{Batch, Consume, HoldAmount, Refund};
+use quorate_ledger::command::{self, Batch, Consume, HoldAmount, Refund};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::outcome::{Blocking, QuotaName};
 use quorate_ledger::{Command, LogTime, Malformed, Name, Path, Rejection};
@@ -85,11 +85,11 @@ pub(super) fn command(charges: &[&Charge]) -> Result<Command, Malformed> {
     let mut commands = Vec::with_capacity(groups.len());
     for (action, lines) in groups {
         commands.push(match action {
-            Action::Refund => Command::Refund(Refund::new(lines, Tags::default(), None)?),
-            _ => Command::Consume(Consume::new(lines, Tags::default(), action == Action::Force)?),
+            Action::Refund => Command::from(command::Action::Refund(Refund::new(lines, Tags::default(), None)?)),
+            _ => command::Action::Consume(Consume::new(lines, Tags::default(), action == Action::Force)?).into(),
         });
     }
-    if commands.len() == 1 { Ok(commands.remove(0)) } else { Batch::new(commands).map(Command::Batch) }
+    if commands.len() == 1 { Ok(commands.remove(0)) } else { Ok(command::Action::Batch(Batch::new(commands)?).into()) }
 }
 
 /// The reason why a request is answered with OVER_LIMIT.

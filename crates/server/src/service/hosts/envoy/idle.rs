@@ -7,8 +7,9 @@ use std::time::Duration;
 use futures_util::future::join_all;
 use quorate_base::long_work::aside;
 use quorate_base::panics::isolate;
+use quorate_ledger::command::Action;
 use quorate_ledger::money::COST;
-use quorate_ledger::{Command, Path, ScopeId};
+use quorate_ledger::{Path, ScopeId};
 use tokio::time::sleep;
 
 use super::rules;
@@ -41,7 +42,7 @@ impl Service {
                     let Ok(Some(idle)) = isolate("the search for idle scopes", next) else { break };
                     // The next pass retries a deletion that fails.
                     join_all(
-                        idle.into_iter().map(|path| self.node.decide_own(Command::DeleteIdleScope(path))),
+                        idle.into_iter().map(|path| self.node.decide_own(Action::DeleteIdleScope(path).into())),
                     )
                     .await;
                     sleep(PAUSE).await;

@@ -11,7 +11,7 @@ use quorate_codec::command::Message;
 use quorate_codec::headroom::Headroom;
 use quorate_codec::{command, number, rejection};
 use quorate_describe as describe;
-use quorate_ledger::command::{Command, Line, Reserve};
+use quorate_ledger::command::{Action, Line, Reserve};
 use quorate_ledger::outcome::{Rejection, Verdict};
 use quorate_ledger::value::MAX_AMOUNT;
 use quorate_ledger::{DryRun, Grant, Granted, Malformed, Revision};
@@ -23,7 +23,6 @@ use crate::service::call::abbreviate;
 use crate::service::call::normalize::amounts::{self, Units};
 use crate::service::call::sight::Sight;
 use crate::service::write::finish::CommandResult;
-use crate::service::write::prepare::identified;
 use crate::service::{Caller, Failure, Service};
 
 const MAX_CANDIDATES: usize = 1_000;
@@ -62,7 +61,7 @@ impl Service {
         if has_suffixes {
             Units::atomic().convert(&self.node.state(), &mut message)?;
         }
-        let first = self.reservation_of(caller, message)?;
+        let Action::Reserve(first) = command::decode(message)?.action else { unreachable!("it is a reservation") };
         let mut reservations = Vec::with_capacity(paths.len());
         for path in &paths {
             reservations.push(varied(&first, &|line| line.scope = path.clone())?);
@@ -85,20 +84,6 @@ impl Service {
         Ok(v1::CheckPlacementResponse { candidates, revision })
     }
 
-    /// Refuses a preemptible one below the cluster version that could grant it.
-    fn reservation_of(&self, caller: &Caller, message: Message) -> Result<Reserve, Failure> {
-        let request = identified(caller, Default::default(), command::decode(message)?).request;
-        match &request.command {
-            Command::Reserve(reserve) => Ok(reserve.clone()),
-            Command::ReserveShared(shared) => {
-                let state = self.node.state();
-                let refused = |rejection| Failure::rejected(Box::new(rejection), state.revision(), false);
-                request.check_version(state.version()).map_err(refused)?;
-                Ok(shared.reserve.clone())
-            }
-            _ => unreachable!("it has no key and no booking"),
-        }
-    }
 }
 
 fn check_shape(request: &v1::CheckPlacementRequest) -> Result<(), Malformed> {

@@ -14,6 +14,7 @@ use super::changes::is_within;
 use super::compare::{Amounts, Entry, LiveHold, Skip, base_key, text};
 use super::lines::{Notes, amount};
 use super::{pause, reason_and_message, refusal};
+use crate::service::call::normalize::text;
 use crate::service::call::page::MOST_LOOKED_AT;
 use crate::service::{Caller, Failure, Service};
 
@@ -131,7 +132,7 @@ impl Table<'_> {
             defer_cost,
             ..Default::default()
         });
-        service.normalize_text(&mut message)?;
+        text::command(&mut message)?;
         if !takes_nothing {
             command::decode(message.clone())?;
         }

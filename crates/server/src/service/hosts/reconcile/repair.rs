@@ -9,7 +9,7 @@ use quorate_codec::batch::Prepared;
 use quorate_codec::command::{Message, condition_mut};
 use quorate_codec::idempotency;
 use quorate_ledger::access::Permission;
-use quorate_ledger::command::{Conditional, Release};
+use quorate_ledger::command::Precondition;
 use quorate_ledger::{Command, HoldId, Malformed, Rejection, Revision, State};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
@@ -26,8 +26,6 @@ const CHUNK: usize = 256;
 /// The greatest N of `KEY#rN`.
 const MAX_SUFFIX: u32 = 2_000;
 
-/// The first cluster version with conditions on holds.
-const CONDITIONS_SINCE: u32 = 14;
 
 /// The remaining commands for one key.
 struct Repair {
@@ -88,7 +86,7 @@ impl Service {
             let is_unchanged =
                 |hold: &LiveHold| state.live_hold(hold.id).is_some_and(|now| now.revision <= changes.since);
             if entry.holds.iter().all(is_unchanged) && !changes.affect(key, entry) {
-                let hold_ids = entry.holds.iter().take(Conditional::MAX_HOLDS).map(|hold| hold.id).collect();
+                let hold_ids = entry.holds.iter().take(Precondition::MAX_HOLDS).map(|hold| hold.id).collect();
                 let condition = v1::HoldCondition {
                     revision,
                     hold_ids,
@@ -112,11 +110,10 @@ impl Service {
         chunk: &mut [Drift],
     ) -> Result<Vec<Repair>, Failure> {
         let (mut requests, mut sent, mut next) = (Vec::<Prepared>::new(), Vec::new(), Vec::new());
-        let has_conditions = self.node.state().version() >= CONDITIONS_SINCE;
         for mut repair in repairs {
             let Some(Proposal { mut message, after_denial }) = repair.proposals.pop_front() else { continue };
             *condition_mut(&mut message).expect("every repair takes a condition") =
-                has_conditions.then(|| Box::new(repair.condition.clone()));
+                Some(Box::new(repair.condition.clone()));
             if let Message::Release(release) = &message {
                 repair.condition.hold_ids.retain(|id| *id != release.hold_id);
             }
@@ -177,7 +174,7 @@ fn is_lost_race(rejection: &Rejection) -> bool {
     match rejection {
         Rejection::HoldClosed { .. } | Rejection::HoldTooSmall { .. } => true,
         Rejection::PreconditionFailed { reason, .. } => {
-            matches!(&**reason, reason::KEY_REUSED | Conditional::FAILED)
+            matches!(&**reason, reason::KEY_REUSED | reason::HOLD_CHANGED)
         }
         _ => false,
     }
@@ -255,10 +252,10 @@ fn free_key(state: &State, caller: &Caller, drift: &Drift) -> Result<String, Mal
     for number in u32::from(!drift.entry.holds.is_empty())..=MAX_SUFFIX {
         let key = if number == 0 { drift.key.clone() } else { format!("{}#r{number}", drift.key) };
         // One that is too long is refused only if it comes to be proposed.
-        let Ok(mut probe) = idempotency::keyed(&key, Command::Release(Release::all(1))) else {
+        let Ok(mut probe) = idempotency::keyed(&key, Command::release(1)) else {
             return Ok(key);
         };
-        if let Command::Keyed(keyed) = &mut probe {
+        if let Some(keyed) = &mut probe.key {
             keyed.key.own(&caller.session.identity());
         }
         if !state.knows_key_of(&probe) {

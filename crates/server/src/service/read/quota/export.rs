@@ -1,11 +1,10 @@
 //! `ExportPlan`, whole or in pages. All pages show the revision of the first, which their tokens carry.
 
-use quorate_codec::automation::encode_rule;
 use quorate_codec::plan;
 use quorate_ledger::automation::Named;
-use quorate_ledger::command::{MAX_BATCH, Plan, Supplement};
+use quorate_ledger::command::{MAX_BATCH, Plan, };
 use quorate_ledger::query::{
-    global_prices, is_at_most, omit_rule_quotas, omit_template_quotas, planned_scope, planned_template,
+    global_prices, is_at_most, omit_rule_quotas, omit_template_quotas, planned_scope, planned_template, supplement,
 };
 use quorate_ledger::{LogTime, Malformed, Scope, ScopeId, State};
 use quorate_proto::v1;
@@ -93,13 +92,11 @@ impl Service {
                 &mut cursor,
             )?;
         let revision = state.revision();
-        // An older release may get the next request while the cluster version is below 14.
-        let time = if state.version() < 14 { String::new() } else { format!("@{now}") };
         let next_page_token = if is_last {
             String::new()
         } else {
             let prices = if cursor.prices == 0 { String::new() } else { format!(".{}", cursor.prices) };
-            format!("{}{time}:{}{prices}:{}", self.position_token(revision), cursor.catalogue, cursor.scope)
+            format!("{}@{now}:{}{prices}:{}", self.position_token(revision), cursor.catalogue, cursor.scope)
         };
         Ok(v1::ExportPlanResponse { plan: Some(page.plan), revision, next_page_token, compact })
     }
@@ -132,9 +129,9 @@ impl Page {
         self.most.is_some_and(|most| self.items >= most || self.bytes >= page::MOST_BYTES)
     }
 
-    fn add(&mut self, items: usize, mut plan: v1::Plan, supplement: &Supplement) {
-        plan::add_supplement(&mut plan, supplement);
-        self.items += items + supplement.size();
+    fn add(&mut self, plan: &Plan) {
+        self.items += plan.size() + plan.supplement_size() + plan.rules.len();
+        let plan = plan::encode(plan);
         self.bytes += size::of(&plan);
         self.plan.resources.extend(plan.resources);
         self.plan.templates.extend(plan.templates);
@@ -146,22 +143,16 @@ impl Page {
     }
 
     /// Adds a resource or a scope, whose prices may fill several pages. Returns whether none of them is left.
-    fn add_priced(
-        &mut self,
-        items: usize,
-        plan: v1::Plan,
-        mut supplement: Supplement,
-        done: &mut usize,
-    ) -> bool {
-        let prices = std::mem::take(&mut supplement.prices);
+    fn add_priced(&mut self, mut plan: Plan, done: &mut usize) -> bool {
+        let prices = std::mem::take(&mut plan.prices);
         if *done == 0 {
-            self.add(items, plan, &supplement);
+            self.add(&plan);
         }
         for price in prices.into_iter().skip(*done) {
             if *done > 0 && self.is_full() {
                 return false;
             }
-            self.add(0, v1::Plan::default(), &Supplement { prices: vec![price], ..Supplement::default() });
+            self.add(&Plan { prices: vec![price], ..Plan::default() });
             *done += 1;
         }
         *done = 0;
@@ -175,17 +166,17 @@ impl Page {
             if self.is_full() {
                 return false;
             }
-            let (mut one, mut supplement) = (Plan::default(), Supplement::default());
+            let mut one = Plan::default();
             match item {
                 Ok((id, resource)) => {
                     one.resources.push(resource.clone());
                     if has_all_trees {
-                        supplement.prices = global_prices(state, id, self.now);
+                        one.prices = global_prices(state, id, self.now);
                     }
                 }
                 Err(template) => one.templates.push(planned_template(state, template)),
             }
-            if !self.add_priced(1, plan::encode(&one), supplement, &mut cursor.prices) {
+            if !self.add_priced(one, &mut cursor.prices) {
                 return false;
             }
             cursor.catalogue += 1;
@@ -223,20 +214,18 @@ impl Page {
             if compact {
                 omit_template_quotas(state, &mut planned);
             }
-            let items = 1 + planned.quotas.len();
-            let mut one = plan::encode(&Plan { scopes: vec![planned], ..Plan::default() });
+            let mut one = Plan { scopes: vec![planned], ..supplement(state, scope, self.now) };
             if is_cut(scope, lowest) {
-                one.scopes.iter_mut().for_each(|scope| scope.keep_unnamed = true);
+                one.keep_unnamed.insert(scope.path.clone());
                 cursor.scope = last_below(state, scope).path.to_string();
                 scopes = page::scopes(state, within, &cursor.scope)?;
             }
             one.rules.extend(
-                state.rules_at(scope.id).map(|rule| encode_rule(&Named::of(state, rule), &rule.value)),
+                state.rules_at(scope.id).map(|rule| (Named::of(state, rule), rule.value.clone())),
             );
-            let mut supplement = quorate_ledger::query::supplement(state, scope, self.now);
             // The manager of a subtree may not set prices, and must be able to apply its export.
-            supplement.prices.retain(|_| within.is_empty());
-            if !self.add_priced(items + one.rules.len(), one, supplement, &mut cursor.prices) {
+            one.prices.retain(|_| within.is_empty());
+            if !self.add_priced(one, &mut cursor.prices) {
                 cursor.scope = previous;
                 return Ok(false);
             }

@@ -1,6 +1,7 @@
 //! Batches of which all commands take effect, or none.
 
 use quorate_codec::{command, idempotency};
+use quorate_ledger::command::Action;
 use quorate_ledger::{Command, Grant, Rejection};
 use quorate_proto::v1;
 
@@ -16,9 +17,8 @@ impl Service {
     pub(super) async fn run_atomic(
         &self,
         caller: &Caller,
-        mut batch: v1::BatchRequest,
+        batch: v1::BatchRequest,
     ) -> Result<v1::BatchResponse, Failure> {
-        self.normalize_batch_text(&mut batch)?;
         let (asked, commands) = Preparation::new(self, caller, Door::Atomic).all(batch.commands).await;
         let commands = match commands {
             Ok(commands) => commands,
@@ -72,7 +72,7 @@ impl Service {
 
 /// The answer to a batch that took effect, or would.
 fn all_done(asked: Vec<Envelope>, command: &Command, done: CommandResult) -> v1::BatchResponse {
-    let Command::Batch(commands) = command.unkeyed() else {
+    let Action::Batch(commands) = &command.action else {
         unreachable!("a batch decodes to a batch");
     };
     let CommandResult { grant, revision, replayed, ended_holds, preview, mut name_warnings, .. } = done;

@@ -51,7 +51,7 @@ impl crate::service::Command for EncodedBatch {
 
 impl Service {
     fn reader(&self, caller: &Caller) -> Reader {
-        Reader::new(Default::default(), caller.actor.clone(), caller.reason.clone())
+        Reader::new(caller.actor.clone(), caller.reason.clone())
     }
 
     /// From an encoded `BatchRequest` to an encoded `BatchResponse`: aside, unless there is no room for it.
