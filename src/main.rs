@@ -8,12 +8,12 @@ use std::process::ExitCode;
 use std::sync::Arc;
 use std::sync::atomic::{AtomicBool, Ordering};
 
-use quorate_cli as cli;
-use quorate_cli::Command;
 use quorate_base::clock::{Clock, SystemClock};
 use quorate_base::net::{Net, TcpNet};
 use quorate_base::rng::SystemRng;
 use quorate_base::{build_info, panics, planted};
+use quorate_cli as cli;
+use quorate_cli::Command;
 use quorate_config as config;
 use quorate_config::{Config, Settings, StartArgs, telemetry};
 use quorate_server::server;

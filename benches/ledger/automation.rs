@@ -1,8 +1,8 @@
 //! Reserves under rules and alerts, against a ledger without them in the same run.
 
+use quorate::proto::v1;
 use quorate_codec::command::Message;
 use quorate_ledger::Path;
-use quorate::proto::v1;
 
 use crate::over_time::{GPUS, Ledger, median_ratio, reserve, user};
 

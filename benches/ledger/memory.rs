@@ -5,11 +5,11 @@ use std::process::Command;
 use std::sync::Arc;
 
 use quorate_ledger::hold::HoldLine;
-use quorate_ledger::tree::Terms;
-use quorate_ledger::tree::ResourceId;
 use quorate_ledger::state::Row;
-use quorate_ledger::tree::{Account, ScopeId};
+use quorate_ledger::tree::ResourceId;
+use quorate_ledger::tree::Terms;
 use quorate_ledger::tree::TreeRules;
+use quorate_ledger::tree::{Account, ScopeId};
 use quorate_ledger::{Amount, Hold, Limit, Name, Policy, Quota, State};
 
 use crate::tree::{RESOURCE, teams_of};

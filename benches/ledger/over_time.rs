@@ -4,12 +4,12 @@
 
 use std::time::Duration;
 
+use quorate::proto::v1;
 use quorate_codec::batch;
 use quorate_codec::command::{Message, decode};
 use quorate_codec::event::Position;
-use quorate_ledger::{RequestId, Stamp, State};
-use quorate::proto::v1;
 use quorate_engine::replica::decide::decide;
+use quorate_ledger::{RequestId, Stamp, State};
 
 use crate::tree::processor_time;
 

@@ -2,8 +2,8 @@
 
 use std::cell::Cell;
 
-use quorate_codec::command::Message;
 use quorate::proto::v1;
+use quorate_codec::command::Message;
 
 use crate::over_time::{CALLS, Ledger, median_ratio, one, user};
 

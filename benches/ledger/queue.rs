@@ -2,9 +2,9 @@
 
 use std::time::Duration;
 
+use quorate::proto::v1;
 use quorate_codec::command::Message;
 use quorate_ledger::value::version::NEWEST;
-use quorate::proto::v1;
 
 use crate::over_time::{ENTRY, GPUS, Ledger, TEAMS, median_ratio, reserve, user};
 

@@ -3,11 +3,11 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_ledger::command::{CreateScope, Line, Mode, NewLimit, NewPolicy, Release, Reserve, SetQuota};
-use quorate_ledger::value::CAPACITY;
-use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::{Applied, Command, Granted, Name, Path, Request, RequestId, State};
 use quorate_ledger::apply::apply;
+use quorate_ledger::command::{CreateScope, Line, Mode, NewLimit, NewPolicy, Release, Reserve, SetQuota};
+use quorate_ledger::tree::ChildPolicy;
+use quorate_ledger::value::CAPACITY;
+use quorate_ledger::{Applied, Command, Granted, Name, Path, Request, RequestId, State};
 use rustix::time::{ClockId, clock_gettime};
 
 pub const RESOURCE: &str = "concurrent_gpus";

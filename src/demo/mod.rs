@@ -10,8 +10,8 @@ use std::sync::Arc;
 use std::sync::atomic::{AtomicU64, Ordering};
 use std::time::Duration;
 
-use quorate_cli::plan_from_document;
 use quorate_base::clock::{Clock, SystemClock};
+use quorate_cli::plan_from_document;
 use quorate_client::v1::batch_command::Command;
 use quorate_client::{Client, ClientError, ClientOptions, v1};
 use rand::rngs::SmallRng;

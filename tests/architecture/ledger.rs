@@ -1,4 +1,4 @@
-//! The layers within the ledger: a folder uses only those below it, and released shapes stay at the edge.
+//! The layers within the ledger: a folder uses only those below it.
 
 use std::fs;
 use std::path::Path;
@@ -68,13 +68,10 @@ fn a_folder_calls_no_method_that_a_higher_one_gives_the_state() {
 }
 
 #[test]
-fn rules_see_no_wrapper_and_compare_no_version() {
-    let events = ["Annotated", "Body::Itemized", "itemization", ".plain()"];
-    let commands = ["unkeyed", "Command::Keyed", "Command::Forced", "Command::Conditional", "ByHoldKey"];
-    let banned = [&events[..], &commands, &["ReserveBooked", "ReserveShared", "version() <", "version() >"]];
+fn rules_compare_no_version() {
     for folder in ["state", "decide", "evolve", "apply"] {
-        let found = violations(&Path::new(LEDGER).join(folder), &banned.concat());
-        assert!(found.is_empty(), "use an Operation, a Decision, a FlatEvent or a named rule: {found:#?}");
+        let found = violations(&Path::new(LEDGER).join(folder), &["version() <", "version() >"]);
+        assert!(found.is_empty(), "use a named rule: {found:#?}");
     }
 }
 

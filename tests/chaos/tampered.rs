@@ -3,9 +3,9 @@
 use std::collections::BTreeMap;
 
 use quorate::client::{new_request_id, request_time_ms, v1};
+use quorate_codec::batch;
 use quorate_codec::batch::fingerprint;
 use quorate_codec::digest::StateDigest;
-use quorate_codec::batch;
 use quorate_codec::{block, event, rejection};
 use quorate_ledger as ledger;
 use quorate_ledger::{Command, Granted, Request, RequestId, State};

@@ -2,8 +2,8 @@
 
 use std::fs;
 
-use quorate_cli::plan_to_document;
 use quorate::proto::v1;
+use quorate_cli::plan_to_document;
 
 use crate::command_line::Shell;
 use crate::harness::{Cluster, Directory};

@@ -5,9 +5,9 @@ use std::path::PathBuf;
 
 use quorate::client::v1::batch_command::Command;
 use quorate::client::{new_request_id, v1};
+use quorate::proto::storage::v1 as storage;
 use quorate_codec::{block, keys, local};
 use quorate_engine::projection;
-use quorate::proto::storage::v1 as storage;
 use quorate_store::rocks::RocksStore;
 use quorate_store::{Batch, Space, Store as _};
 

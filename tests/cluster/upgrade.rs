@@ -6,8 +6,8 @@ use std::path::PathBuf;
 
 use quorate::client::{new_request_id, v1};
 use quorate_codec::command::encode;
-use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::{Command, Name};
 
 use crate::behind::{PROGRESS, SMALL_LOG, leave_behind};

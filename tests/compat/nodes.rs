@@ -8,13 +8,13 @@ use std::sync::Arc;
 use std::{fs, io};
 
 use quorate_base::clock::Clock;
-use quorate_config::StartArgs;
-use quorate_ledger::value::version::NEWEST;
 use quorate_base::net::{Connection, Listener, Net, TcpNet};
 use quorate_base::rng::SystemRng;
-use quorate_store::rocks::RocksStore;
 use quorate_config as config;
+use quorate_config::StartArgs;
+use quorate_ledger::value::version::NEWEST;
 use quorate_server::server;
+use quorate_store::rocks::RocksStore;
 use serde_json::Value;
 use tempfile::TempDir;
 use tokio::process::Command;

@@ -5,8 +5,8 @@ use std::collections::BTreeMap;
 use prost::Message as _;
 use prost_reflect::{DescriptorPool, DynamicMessage, Kind};
 use prost_types::FileDescriptorSet;
-use quorate_ledger::value::version::NEWEST;
 use quorate::proto::v1;
+use quorate_ledger::value::version::NEWEST;
 
 use crate::BASELINE_PROTOS;
 

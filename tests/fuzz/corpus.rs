@@ -5,18 +5,18 @@ use std::collections::BTreeSet;
 use std::fs;
 
 use prost::Message as _;
-use quorate_codec::command::Message;
-use quorate_codec::keys::FORMAT;
-use quorate_codec::batch;
-use quorate_codec::{command, event, local, verdict};
-use quorate_ledger::query::export;
-use quorate_ledger::{Command, RequestId, State};
 use quorate::proto::peer::v1 as peer;
 use quorate::proto::storage::v1 as storage;
 use quorate::proto::v1;
+use quorate_codec::batch;
+use quorate_codec::command::Message;
+use quorate_codec::keys::FORMAT;
+use quorate_codec::{command, event, local, verdict};
 use quorate_engine::raft::identity::Identity;
 use quorate_engine::raft::types::{LogId, Vote};
 use quorate_engine::raft::wire;
+use quorate_ledger::query::export;
+use quorate_ledger::{Command, RequestId, State};
 
 use super::TARGETS;
 use super::drive::{GENERATED, corpus, folder, is_new};

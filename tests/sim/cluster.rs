@@ -11,11 +11,11 @@ use std::time::{Duration, UNIX_EPOCH};
 use futures_util::future::LocalBoxFuture;
 use quorate::client::v1;
 use quorate_codec::{keys, local};
+use quorate_config as config;
 use quorate_config::{ClientSettings, Config, LogSettings, PeerSettings, RaftSettings};
+use quorate_server::server;
 use quorate_store::simulated::{Defect, Disk, SimulatedStore};
 use quorate_store::{Space, Store as _};
-use quorate_config as config;
-use quorate_server::server;
 use tokio::task::JoinSet;
 use turmoil::Sim;
 

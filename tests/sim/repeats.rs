@@ -5,9 +5,9 @@ use std::cell::RefCell;
 use std::sync::Arc;
 use std::time::Duration;
 
-use quorate_codec::{keys, local};
 use quorate::proto::peer::v1::raft_client::RaftClient;
 use quorate::proto::peer::v1::{AppendRequest, VoteRequest};
+use quorate_codec::{keys, local};
 use quorate_engine::raft::peers::{PeerChannel, Purpose};
 use quorate_engine::raft::types::{Entry, LogId, Vote};
 use quorate_engine::raft::{Peers, wire};

@@ -76,7 +76,9 @@ impl Receipts {
                 ));
             }
         }
-        for event in events.iter().filter(|it| matches!(it.body, Body::Consumed(_)) || it.details.receipt.is_some()) {
+        for event in
+            events.iter().filter(|it| matches!(it.body, Body::Consumed(_)) || it.details.receipt.is_some())
+        {
             if let Some(charge) = state.plain_charge_id(event.revision).and_then(|id| event.charge(id)) {
                 self.spool.write_all(&record(&charge)).map_err(spooling)?;
                 self.count += 1;

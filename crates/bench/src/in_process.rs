@@ -141,7 +141,9 @@ impl<'a> Rules<'a> {
                 effective_at: None,
                 if_version: None,
             };
-            for command in [Command::from(Action::CreateScope(create)), Command::from(Action::SetQuota(Box::new(quota)))] {
+            for command in
+                [Command::from(Action::CreateScope(create)), Command::from(Action::SetQuota(Box::new(quota)))]
+            {
                 let request = self.request(command)?;
                 if self.decide(&[request]).done == 0 {
                     let problem = "the rules refuse it".to_owned();

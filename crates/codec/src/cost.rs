@@ -203,6 +203,6 @@ pub(super) fn decode_itemization(message: &v1::Itemization) -> Result<EventDetai
         receipt: message.receipt.as_deref().map(charge::decode_receipt).transpose()?,
         refunded: message.refund.as_deref().map(charge::decode_refund).transpose()?,
         spent_at: Some(message.spent_at_ms).filter(|ms| *ms > 0),
-..EventDetails::default()
+        ..EventDetails::default()
     })
 }

@@ -95,7 +95,9 @@ impl Keys {
 fn replace_hold(command: &mut Command, field: &str, named: HoldRef) -> Result<(), Malformed> {
     match &mut command.action {
         Action::Settle(hold @ HoldRef::Id(0), _) => *hold = named,
-        Action::Settle(..) => return Err(Malformed::new(field, "is given together with hold_id; give one of them")),
+        Action::Settle(..) => {
+            return Err(Malformed::new(field, "is given together with hold_id; give one of them"));
+        }
         _ => return Err(Malformed::new(field, "is for commands on a hold")),
     }
     Ok(())

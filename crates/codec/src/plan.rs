@@ -18,7 +18,9 @@ use super::{access, automation, policy};
 pub fn decode(message: v1::Plan, prune: bool, most: usize) -> Result<Plan, Malformed> {
     let keeps: Vec<bool> = message.scopes.iter().map(|scope| prune && scope.keep_unnamed).collect();
     let mut plan = Plan {
-        grants: list("grants", message.grants, |grant| access::assignment(&grant.principal, &grant.role, &grant.scope))?,
+        grants: list("grants", message.grants, |grant| {
+            access::assignment(&grant.principal, &grant.role, &grant.scope)
+        })?,
         rules: list("rules", message.rules, |rule| automation::decode_rule(&rule))?,
         prices: list("prices", message.prices, planned_price)?,
         absent: list("absent_quotas", message.absent_quotas, quota_name)?,
@@ -54,14 +56,27 @@ pub fn encode(plan: &Plan) -> v1::Plan {
     }
 }
 
-fn list<M, T>(field: &str, items: Vec<M>, decode: impl Fn(M) -> Result<T, Malformed>) -> Result<Vec<T>, Malformed> {
+fn list<M, T>(
+    field: &str,
+    items: Vec<M>,
+    decode: impl Fn(M) -> Result<T, Malformed>,
+) -> Result<Vec<T>, Malformed> {
     let one = |(at, item)| decode(item).map_err(|error| within(&format!("plan.{field}[{at}]"), error));
     items.into_iter().enumerate().map(one).collect()
 }
 
 fn planned_price(price: v1::PlannedPrice) -> Result<SetPrice, Malformed> {
     let v1::PlannedPrice { resource, scope, amount, per_hour, per_million, labels, into } = price;
-    timed::price(&v1::SetPriceRequest { resource, scope, amount, per_hour, per_million, labels, into, ..Default::default() })
+    timed::price(&v1::SetPriceRequest {
+        resource,
+        scope,
+        amount,
+        per_hour,
+        per_million,
+        labels,
+        into,
+        ..Default::default()
+    })
 }
 
 fn encode_planned_price(price: &SetPrice) -> v1::PlannedPrice {

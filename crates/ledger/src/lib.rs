@@ -13,7 +13,7 @@
 //! | `apply` | the way in: retries, batches, timers, the scheduler and automation |
 //! | `evolve` | folding events, loading rows and rolling back |
 //! | `decide` | today's rules, permissions, and the one admission |
-//! | `event`, `command` | the released shapes, and their flat forms `Decision` and `Operation` |
+//! | `event`, `command` | what happened, and what can be asked; data only |
 //! | `state` | the parts together, and their rows |
 //! | `retry`, `automation`, `pool`, `money`, `access` | parts, each with its tables |
 //! | `outcome` | grants and rejections |

@@ -75,7 +75,8 @@ async fn a_cut_or_altered_backup_is_refused_and_changes_nothing() {
         assert_eq!(fs::read_dir(&node.data_dir).ok().map(Iterator::count), is_there.then_some(0), "{says}");
     }
     let restore = format!("backup restore {backup} --config {}", text(&node.config));
-    let stranger = quorate_codec::proof::signed_note::NoteSigner::new("quorate/test/1".to_owned(), &[7; 32]).verifier();
+    let stranger =
+        quorate_codec::proof::signed_note::NoteSigner::new("quorate/test/1".to_owned(), &[7; 32]).verifier();
     shell.failure(&format!("{restore} --key {stranger}"), 1, &["does not verify"]).await;
     shell.answer(&restore).await;
     shell.failure(&restore, 1, &["is not empty"]).await;

@@ -1,11 +1,11 @@
 //! Messages of clients.
 
 use prost::Message as _;
+use quorate::proto::v1;
 use quorate_codec::batch::fingerprint;
 use quorate_codec::command::Message;
 use quorate_codec::{command, plan};
 use quorate_ledger::{Command, Malformed};
-use quorate::proto::v1;
 
 use super::{kind, seen};
 

@@ -1,15 +1,15 @@
 //! Events, in full and abridged.
 
 use prost::Message as _;
+use quorate::proto::storage::v1 as storage;
+use quorate::proto::v1;
 use quorate_codec::event::Position;
 use quorate_codec::{block, event, local, rejection, verdict};
 use quorate_ledger::event::AutomationEvent;
-use quorate_ledger::tree::Clock;
-use quorate_ledger::outcome::Blocking;
-use quorate_ledger::{Body, Cause, Event, Rejection};
-use quorate::proto::storage::v1 as storage;
-use quorate::proto::v1;
 use quorate_ledger::event::QueueChange;
+use quorate_ledger::outcome::Blocking;
+use quorate_ledger::tree::Clock;
+use quorate_ledger::{Body, Cause, Event, Rejection};
 
 use super::{decimals, seen};
 

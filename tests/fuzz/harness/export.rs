@@ -1,8 +1,8 @@
 //! A line of an export in JSON, which is encoded at once where that can be done.
 
 use prost::Message as _;
-use quorate_codec::json;
 use quorate::proto::v1;
+use quorate_codec::json;
 
 use super::seen;
 

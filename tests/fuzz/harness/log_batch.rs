@@ -1,10 +1,10 @@
 //! The payload of a log entry.
 
 use prost::Message as _;
-use quorate_codec::batch::Prepared;
-use quorate_codec::batch;
-use quorate_codec::command;
 use quorate::proto::v1;
+use quorate_codec::batch;
+use quorate_codec::batch::Prepared;
+use quorate_codec::command;
 
 use super::seen;
 

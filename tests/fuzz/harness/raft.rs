@@ -3,8 +3,8 @@
 use std::fmt::Debug;
 
 use prost::Message;
-use quorate_codec::Corrupt;
 use quorate::proto::peer::v1 as peer;
+use quorate_codec::Corrupt;
 use quorate_engine::raft::wire;
 
 use super::{kind, seen};

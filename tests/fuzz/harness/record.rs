@@ -3,8 +3,8 @@
 use std::fmt::Debug;
 
 use prost::Message as _;
-use quorate_codec::local;
 use quorate::proto::storage::v1 as storage;
+use quorate_codec::local;
 use quorate_engine::raft::identity::Identity;
 use quorate_engine::raft::types::{LogId, Vote};
 use quorate_engine::raft::wire;

@@ -3,10 +3,10 @@
 use bytes::Bytes;
 use prost::Message as _;
 use quorate::client;
-use quorate_codec::batch::Prepared;
-use quorate_codec::batch;
-use quorate_codec::{rejection, verdict};
 use quorate::proto::peer::v1 as peer;
+use quorate_codec::batch;
+use quorate_codec::batch::Prepared;
+use quorate_codec::{rejection, verdict};
 use tonic::{Code, Status};
 
 use super::{kind, seen};

@@ -1,9 +1,9 @@
 //! All records of a state, as a checkpoint has them.
 
+use quorate::proto::storage::v1 as storage;
 use quorate_codec::{Corrupt, local, rows};
 use quorate_ledger::state::Row;
 use quorate_ledger::{ResourceId, State};
-use quorate::proto::storage::v1 as storage;
 
 use super::seen;
 

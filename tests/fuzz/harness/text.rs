@@ -3,9 +3,9 @@
 
 use quorate_codec::{command, number};
 use quorate_ledger::Amount;
-use quorate_ledger::value::MAX_DECIMALS;
 use quorate_ledger::automation::{Alert, Pattern, Selector};
 use quorate_ledger::tree::Schema;
+use quorate_ledger::value::MAX_DECIMALS;
 
 use super::{kind, seen};
 

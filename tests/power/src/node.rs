@@ -14,15 +14,15 @@ use std::io::Write as _;
 use std::process::ExitCode;
 use std::sync::Arc;
 
-use quorate_cli as cli;
-use quorate_cli::Command;
 use quorate_base::clock::SystemClock;
-use quorate_config as config;
 use quorate_base::net::TcpNet;
 use quorate_base::rng::SystemRng;
+use quorate_cli as cli;
+use quorate_cli::Command;
+use quorate_config as config;
+use quorate_config::telemetry;
 use quorate_server::server;
 use quorate_store::rocks::RocksStore;
-use quorate_config::telemetry;
 use tokio::signal::unix::SignalKind;
 use tokio::signal::unix::signal;
 

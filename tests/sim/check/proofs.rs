@@ -2,8 +2,8 @@
 //! and what each node signs of both.
 
 use prost::Message as _;
-use quorate_audit::replay::Replay;
 use quorate::client::v1::{Event, GetCheckpointResponse};
+use quorate_audit::replay::Replay;
 use quorate_codec::event::Recorded;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Edge;

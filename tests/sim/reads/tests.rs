@@ -6,8 +6,8 @@ use quorate::client::v1::{CreateScopeRequest, Event, EventsCompacted, Policy, Se
 use quorate_codec::{command, event, view};
 use quorate_ledger::apply::{Stamp, apply};
 use quorate_ledger::command::CreateScope;
-use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::{Command, Labels, Path, Request, RequestId, State};
 use uuid::Uuid;
 

@@ -1,10 +1,10 @@
 //! The commands.
 
+use quorate_ledger::Malformed;
 use quorate_ledger::command::Action;
 use quorate_ledger::command::AutomationChange as Change;
 use quorate_ledger::outcome::QuotaName;
 use quorate_ledger::value::MAX_DURATION_MS;
-use quorate_ledger::{Malformed};
 use quorate_proto::v1;
 
 use super::alert::decode_alert;

@@ -2,8 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_ledger::command::{Action, 
-    Commit, CommitActual, HoldAmount, HoldChange, HoldRef, JobRequest, Line, Mode, Precondition, Reclaim, ReportLease, Reserve, Settlement,
+use quorate_ledger::command::{
+    Action, Commit, CommitActual, HoldAmount, HoldChange, HoldRef, JobRequest, Line, Mode, Precondition,
+    Reclaim, ReportLease, Reserve, Settlement,
 };
 use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::pool::Scheduling;
@@ -34,7 +35,10 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Action, Malformed> 
     };
     if message.lease {
         if message.booking_id != 0 || message.wait_ms.is_some() || scheduling != Scheduling::default() {
-            return Err(Malformed::new("lease", "does not go with a booking, waiting, a priority or preemption"));
+            return Err(Malformed::new(
+                "lease",
+                "does not go with a booking, waiting, a priority or preemption",
+            ));
         }
         reserve = reserve.into_lease()?;
     }
@@ -112,7 +116,6 @@ pub(super) fn update(message: &v1::UpdateHoldRequest) -> Result<Action, Malforme
     Ok(settle(message.hold_id, Settlement::update(change)?))
 }
 
-
 pub(super) fn reclaim(message: &v1::ReclaimRequest) -> Result<Action, Malformed> {
     Ok(Action::Reclaim(Reclaim {
         scope: Path::parse(&message.scope).map_err(|error| Malformed::new("scope", error))?,
@@ -127,7 +130,6 @@ pub(super) fn with_cost(action: Action, cost: &str) -> Result<Action, Malformed>
 pub(super) fn encode_cost(cost: Option<&rust_decimal::Decimal>) -> String {
     cost.copied().map(number::write).unwrap_or_default()
 }
-
 
 pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
     let job = command.job.as_deref();
@@ -148,7 +150,9 @@ pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
         ttl_ms: command.ttl_ms,
         wait_ms: command.wait_ms,
         booking_id: command.booking.unwrap_or(0),
- priority, preemptible, confirm_release,
+        priority,
+        preemptible,
+        confirm_release,
         lasting: command.flags.lasting,
         defer_cost: command.flags.defer_cost,
         lease: command.flags.lease,
@@ -204,28 +208,22 @@ fn actual(message: v1::CommitRequest) -> Result<Action, Malformed> {
     if message.r#final == Some(false) {
         return Err(Malformed::new("actual", "ends the hold, so the rest cannot stay held"));
     }
-    let mut command =
-        CommitActual::new(lines(&message.lines)?, labels("labels", message.labels)?)?;
+    let mut command = CommitActual::new(lines(&message.lines)?, labels("labels", message.labels)?)?;
     command.is_estimate = message.estimated;
     with_cost(settle(message.hold_id, Settlement::Actual(Box::new(command))), &message.cost)
 }
-
-
 
 pub(super) fn release(message: &v1::ReleaseRequest) -> Result<Action, Malformed> {
     Ok(settle(message.hold_id, Settlement::release(lines(&message.lines)?)?))
 }
 
-
 pub(super) fn renew(message: &v1::RenewRequest) -> Result<Action, Malformed> {
     Ok(settle(message.hold_id, Settlement::renew(message.ttl_ms)?))
 }
 
-
 pub(super) fn resize(message: &v1::ResizeRequest) -> Result<Action, Malformed> {
     Ok(settle(message.hold_id, Settlement::resize(lines(&message.lines)?)?))
 }
-
 
 pub(super) fn report_lease(message: &v1::ReportLeaseRequest) -> Result<Action, Malformed> {
     let amount = |field: &str, text: &str| match text {
@@ -236,7 +234,6 @@ pub(super) fn report_lease(message: &v1::ReportLeaseRequest) -> Result<Action, M
     let command = ReportLease::new(used, top_up, message.ttl_ms, message.close)?;
     Ok(settle(message.hold_id, Settlement::Report(Box::new(command))))
 }
-
 
 /// A key or a name replaces the id afterwards.
 pub(super) fn settle(hold: HoldId, settlement: Settlement) -> Action {
@@ -264,8 +261,12 @@ pub(super) fn encode_settlement(hold: &HoldRef, settlement: &Settlement) -> Mess
             labels: encode_labels(&actual.labels),
             ..Default::default()
         }),
-        Settlement::Release(_) => Message::Release(v1::ReleaseRequest { hold_id, lines, ..Default::default() }),
-        &Settlement::Renew { ttl_ms } => Message::Renew(v1::RenewRequest { hold_id, ttl_ms, ..Default::default() }),
+        Settlement::Release(_) => {
+            Message::Release(v1::ReleaseRequest { hold_id, lines, ..Default::default() })
+        }
+        &Settlement::Renew { ttl_ms } => {
+            Message::Renew(v1::RenewRequest { hold_id, ttl_ms, ..Default::default() })
+        }
         Settlement::Resize(_) => Message::Resize(v1::ResizeRequest { hold_id, lines, ..Default::default() }),
         Settlement::StartCost => Message::StartCost(v1::StartCostRequest { hold_id, ..Default::default() }),
         Settlement::Update(change) => {
@@ -315,7 +316,6 @@ pub(super) fn encode_precondition(condition: &Precondition) -> v1::HoldCondition
         key: condition.key.as_ref().map(|key| key.as_str().to_owned()).unwrap_or_default(),
     }
 }
-
 
 pub(super) fn lines(messages: &[v1::HoldAmount]) -> Result<Vec<HoldAmount>, Malformed> {
     let line = |(position, line): (usize, &v1::HoldAmount)| {

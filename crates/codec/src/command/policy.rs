@@ -1,10 +1,11 @@
 //! Commands on quotas.
 
-use quorate_ledger::command::{Action, 
-    AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, OverrideQuota, SetQuota, TransferQuota, UnlockQuota,
+use quorate_ledger::Malformed;
+use quorate_ledger::command::{
+    Action, AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, OverrideQuota, SetQuota, TransferQuota,
+    UnlockQuota,
 };
 use quorate_ledger::tree::PolicyField;
-use quorate_ledger::{Malformed};
 use quorate_proto::v1;
 
 use super::{name, path, time};

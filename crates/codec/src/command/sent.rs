@@ -36,7 +36,6 @@ pub enum Sent {
     Message(Box<v1::BatchCommand>),
 }
 
-
 /// Reads the commands of one caller.
 pub struct Reader {
     actor: Arc<str>,

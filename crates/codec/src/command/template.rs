@@ -1,7 +1,7 @@
 //! Commands on templates, and whole plans.
 
+use quorate_ledger::Malformed;
 use quorate_ledger::command::{Action, ApplyTemplate, MAX_BATCH, Plan, PutTemplate, TemplateQuota};
-use quorate_ledger::{Malformed};
 use quorate_proto::v1;
 
 use super::{Message, name, path};

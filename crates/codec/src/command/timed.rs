@@ -1,12 +1,12 @@
 //! Commands that spend, price and book.
 
-use quorate_ledger::command::{Action, 
-    Consume, CountDenials, CreateBooking, NamedCharge, Refund, Repeat, ResetQuota, SetPrice,
+use quorate_ledger::Malformed;
+use quorate_ledger::command::{
+    Action, Consume, CountDenials, CreateBooking, NamedCharge, Refund, Repeat, ResetQuota, SetPrice,
 };
 use quorate_ledger::hold::Tags;
 use quorate_ledger::money::COST;
 use quorate_ledger::outcome::QuotaName;
-use quorate_ledger::{Malformed};
 use quorate_proto::v1;
 
 use super::hold::{encode_cost, encode_lines, lines, with_cost};

@@ -44,7 +44,6 @@ pub(super) fn update_scope(message: v1::UpdateScopeRequest) -> Result<Action, Ma
     Ok(Action::UpdateScope(if patch { update.into_patch(remove_labels)? } else { update }))
 }
 
-
 pub(super) fn encode_update_scope(command: &UpdateScope) -> v1::UpdateScopeRequest {
     v1::UpdateScopeRequest {
         path: command.path.to_string(),

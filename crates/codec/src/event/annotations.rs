@@ -11,8 +11,8 @@ use crate::fields::Writer;
 
 pub(super) fn write(event: &mut Writer<'_>, details: &BoxedDetails) {
     if details.is_empty() {
-return;
-}
+        return;
+    }
     if let Some(cost) = &details.cost {
         event.message(60, |bytes| write_cost(bytes, cost));
     }
@@ -52,7 +52,8 @@ fn write_cost(bytes: &mut Writer<'_>, Costing { charges, billing, labels }: &Cos
 }
 
 fn write_itemization(bytes: &mut Writer<'_>, details: &EventDetails) {
-    let EventDetails { items, payments, actual_of, spent_at, basis, receipt, refunded, reported, .. } = details;
+    let EventDetails { items, payments, actual_of, spent_at, basis, receipt, refunded, reported, .. } =
+        details;
     for item in items {
         with_key(bytes, 1, item.key, |bytes| {
             (4..)

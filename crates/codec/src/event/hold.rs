@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use quorate_ledger::event::{EventDetails, EventLine, HoldAfter, Overrun, OverrunReason, Reserved, };
+use quorate_ledger::event::{EventDetails, EventLine, HoldAfter, Overrun, OverrunReason, Reserved};
 use quorate_ledger::hold::{HoldFlags, Origin};
 use quorate_ledger::pool::Scheduling;
 use quorate_ledger::{Body, ResourceId, Revision, ScopeId};
@@ -102,10 +102,8 @@ pub(super) fn decode(message: Message, revision: Revision, decimals: Decimals<'_
 }
 
 fn encode_reserved(reserved: &Reserved, details: &EventDetails) -> v1::Reserved {
-    let Scheduling { priority, preemptible, confirm_release } =
-        details.scheduling;
-    let HoldFlags { lasting, defer_cost, lease } =
-        details.flags;
+    let Scheduling { priority, preemptible, confirm_release } = details.scheduling;
+    let HoldFlags { lasting, defer_cost, lease } = details.flags;
     let queued = details.queued.as_ref();
     let (job, consumer, labels) = encode_tags(reserved.tags.as_deref());
     let granted = reserved.granted.iter().flatten().map(|amount| number::write(*amount));
@@ -137,7 +135,8 @@ fn encode_reserved(reserved: &Reserved, details: &EventDetails) -> v1::Reserved 
 pub(super) fn decode_terms(message: &Message, details: &mut EventDetails) -> Result<(), Corrupt> {
     let job = match message {
         Message::Reserved(reserved) => {
-            let &v1::Reserved { priority, preemptible, confirm_release, lasting, defer_cost, lease, .. } = reserved;
+            let &v1::Reserved { priority, preemptible, confirm_release, lasting, defer_cost, lease, .. } =
+                reserved;
             details.flags = HoldFlags { lasting, defer_cost, lease };
             details.scheduling = Scheduling { priority, preemptible, confirm_release };
             details.name = sharing::decode_name(&reserved.name);

@@ -148,7 +148,8 @@ pub fn decode(message: v1::Event, decimals: Decimals<'_>) -> Result<Event, Corru
         }
     };
     let body = required(message.body, WHAT, "the body")?;
-    let mut details = message.itemization.as_ref().map(cost::decode_itemization).transpose()?.unwrap_or_default();
+    let mut details =
+        message.itemization.as_ref().map(cost::decode_itemization).transpose()?.unwrap_or_default();
     details.cost = message.cost.map(|cost| cost::decode(cost, decimals)).transpose()?;
     details.booking = Some(message.booking_id).filter(|id| *id > 0);
     details.broken = message.broken_booking_ids;

@@ -281,8 +281,7 @@ pub(super) fn decode_exceptions(
     message: &Message,
     decimals: Decimals<'_>,
 ) -> Result<Option<Box<Exceptions>>, Corrupt> {
-    let Message::QuotaSet(v1::QuotaSet { resource_id, exceptions: Some(exceptions), .. }) = message
-    else {
+    let Message::QuotaSet(v1::QuotaSet { resource_id, exceptions: Some(exceptions), .. }) = message else {
         return Ok(None);
     };
     Ok(Some(policy::decode_exceptions(exceptions, ResourceId(*resource_id), decimals)?.into()))

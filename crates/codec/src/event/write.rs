@@ -174,7 +174,6 @@ pub(super) fn write_identity<'a>(bytes: &mut Writer<'_>, parts: impl Iterator<It
     }
 }
 
-
 /// The field of an event that says what was decided.
 pub(super) fn write_body(bytes: &mut Writer<'_>, event: &Event) {
     match &event.body {

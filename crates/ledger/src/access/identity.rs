@@ -78,7 +78,6 @@ impl PrincipalName {
             && name.bytes().all(|byte| matches!(byte, b'a'..=b'z' | b'0'..=b'9' | b'-'))
     }
 
-
     /// As text.
     pub fn as_str(&self) -> &str {
         &self.0

@@ -2,7 +2,8 @@
 //! waiting. An estimate; nothing that is decided depends on it.
 
 use crate::command::{
-    Action, AdjustQuota, ApplyTemplate, AutomationChange, CancelSchedule, DeleteScope, MoveScope, Plan, PlannedScope, TransferQuota, UpdateScope,
+    Action, AdjustQuota, ApplyTemplate, AutomationChange, CancelSchedule, DeleteScope, MoveScope, Plan,
+    PlannedScope, TransferQuota, UpdateScope,
 };
 use crate::decide::conditional::MAX_NEWER_KEYS;
 use crate::{Command, Name, Path, Revision, Scope, State};
@@ -140,8 +141,7 @@ impl State {
                     self.plan_effort(scope, most, looks)
                         + if plan.prune { self.size(&scope.path, most, looks) } else { 0 }
                 };
-                let prices =
-                    plan.prices.iter().map(|price| if price.entry.is_some() { 1 } else { scan });
+                let prices = plan.prices.iter().map(|price| if price.entry.is_some() { 1 } else { scan });
                 plan.size() + sum(plan.scopes.iter(), most, each) + prices.sum::<usize>()
             }
             Cost::Each(commands) => sum(commands.iter(), most, |command| self.effort(command, most, looks)),
@@ -153,7 +153,10 @@ impl State {
         };
 
         let may_assign = !self.automation.rules.is_empty()
-            && matches!(command.action, Action::CreateScope(_) | Action::UpdateScope(_) | Action::ApplyPlan(_));
+            && matches!(
+                command.action,
+                Action::CreateScope(_) | Action::UpdateScope(_) | Action::ApplyPlan(_)
+            );
         if may_assign { effort.saturating_mul(WITH_RULES) } else { effort }.clamp(1, most)
     }
 

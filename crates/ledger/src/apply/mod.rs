@@ -181,11 +181,13 @@ pub fn preview_with<T>(
 
     let asker = state.asker(&request.actor, now).map(|asker| asker.for_dry_run());
     let asked = &Asked::new(request, asker.as_ref());
-    let outcome = request.command.key.as_ref().and_then(|keyed| state.repeat_of(keyed, now)).unwrap_or_else(|| {
-        let admitted = admit(state, now, asked).map_err(Box::new);
-        let verdict = admitted.and_then(|()| Recorder::new(state, now, &mut applied.events).carry_out(asked));
-        Outcome { revision: state.revision(), replayed: false, verdict }
-    });
+    let outcome =
+        request.command.key.as_ref().and_then(|keyed| state.repeat_of(keyed, now)).unwrap_or_else(|| {
+            let admitted = admit(state, now, asked).map_err(Box::new);
+            let verdict =
+                admitted.and_then(|()| Recorder::new(state, now, &mut applied.events).carry_out(asked));
+            Outcome { revision: state.revision(), replayed: false, verdict }
+        });
     if let Ok(Grant { what: Granted::Waiting { hold, .. }, .. }) = outcome.verdict {
         scheduler.previewed = Some(hold);
     }

@@ -77,8 +77,7 @@ impl State {
                 }
             }
             // A patch names each label that it takes away.
-            Body::ScopeUpdated { .. }
-                if matches!(part_of(action, event), Action::UpdateScope(update) if update.patch.is_some()) =>
+            Body::ScopeUpdated { .. } if matches!(part_of(action, event), Action::UpdateScope(update) if update.patch.is_some()) =>
             {
                 return Ok(grant);
             }
@@ -103,7 +102,8 @@ impl State {
                 self.note_kept_terms(event, add);
             }
             Body::Reserved(it)
-                if let Some(run) = event.details.job.as_ref().and_then(|job| job.run).filter(|run| !run.is_declared) =>
+                if let Some(run) =
+                    event.details.job.as_ref().and_then(|job| job.run).filter(|run| !run.is_declared) =>
             {
                 self.note_at(
                     event,
@@ -171,11 +171,7 @@ impl State {
     }
 
     /// A new credit that does less to a statement than its issuer may expect.
-    fn note_credit(
-        &mut self,
-        event: &Event,
-        &CreditEvent { scope, resource, ref terms, .. }: &CreditEvent,
-    ) {
+    fn note_credit(&mut self, event: &Event, &CreditEvent { scope, resource, ref terms, .. }: &CreditEvent) {
         let is_postpaid =
             self.is_customer(scope) && self.is_cost(resource) && !self.has_zero_limit((scope, resource));
         let is_pack = !self.is_cost(resource) && self.find_scope(scope).is_some();
@@ -376,14 +372,7 @@ impl State {
         }
     }
 
-    fn note_lost(
-        &mut self,
-        action: &Action,
-        event: &Event,
-        place: Place,
-        old: &Policy,
-        new: &Policy,
-    ) {
+    fn note_lost(&mut self, action: &Action, event: &Event, place: Place, old: &Policy, new: &Policy) {
         if self.notes.len() >= MAX_NOTES || !old.has_terms() || old.with_limit(new.limit) == *new {
             return;
         }

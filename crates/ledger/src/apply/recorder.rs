@@ -2,7 +2,7 @@
 
 use super::bulk::Carried;
 use crate::access::Asker;
-use crate::command::{Action, MAX_BATCH, };
+use crate::command::{Action, MAX_BATCH};
 use crate::decide::{self, Context, Decided};
 use crate::event::{KeyedCause, Part};
 use crate::evolve::combined;

@@ -14,8 +14,7 @@ use crate::{Command, LogTime, Outcome, Rejection, State, malformed, refusal};
 impl State {
     /// Whether a command has a key that is remembered, so that it changes nothing.
     pub fn knows_key_of(&self, command: &Command) -> bool {
-        command
-.key.as_ref()            .is_some_and(|keyed| self.retries.first_outcome(&keyed.key, self.time).is_some())
+        command.key.as_ref().is_some_and(|keyed| self.retries.first_outcome(&keyed.key, self.time).is_some())
     }
 
     /// The answer to a command whose key is remembered.
@@ -38,12 +37,7 @@ impl State {
     }
 
     /// Refuses a new key while the table is full, or the share of a tenant, unless its command gives back.
-    fn check_room_for_key(
-        &self,
-        command: &Command,
-        is_tenant: bool,
-        now: LogTime,
-    ) -> Result<(), Rejection> {
+    fn check_room_for_key(&self, command: &Command, is_tenant: bool, now: LogTime) -> Result<(), Rejection> {
         let Command { key: Some(keyed), action, .. } = command else { return Ok(()) };
         let capacity = self.settings().get(Setting::KeyCapacity);
         // Its reservation may just have been refused here; remembering that it has no hold would outlast the retry.

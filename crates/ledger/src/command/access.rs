@@ -56,7 +56,6 @@ pub enum AccessChange {
 }
 
 impl AccessChange {
-
     /// Its name, as in the protocol.
     pub fn name(&self) -> &'static str {
         match self {

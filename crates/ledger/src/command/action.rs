@@ -159,7 +159,9 @@ impl Action {
             Self::Reserve(reserve) => Subject::Lines(reserve.lines()),
             Self::Settle(HoldRef::Id(id), _) => Subject::Hold(*id),
             Self::Settle(HoldRef::Key(_) | HoldRef::Name(..), _) => Subject::HoldKey,
-            Self::Consume(Consume { lines, .. }) | Self::Refund(Refund { lines, .. }) => Subject::Amounts(lines),
+            Self::Consume(Consume { lines, .. }) | Self::Refund(Refund { lines, .. }) => {
+                Subject::Amounts(lines)
+            }
             Self::CreateBooking(create) => Subject::Amounts(&create.lines),
             Self::CancelBooking(booking) | Self::ExtendBooking(ExtendBooking { booking, .. }) => {
                 Subject::Booking(*booking)
@@ -183,10 +185,14 @@ impl Action {
             Self::OverrideQuota(replace) => Subject::Quota(&replace.scope, &replace.resource),
             Self::AskIncrease(ask) => Subject::Quota(&ask.scope, &ask.resource),
             Self::TransferQuota(transfer) => Subject::Quota(&transfer.from, &transfer.resource),
-            Self::AddCredit(add) | Self::AddDiscount(add) => Subject::Quota(&add.credit.scope, &add.credit.resource),
+            Self::AddCredit(add) | Self::AddDiscount(add) => {
+                Subject::Quota(&add.credit.scope, &add.credit.resource)
+            }
             Self::AmendCredit(amend) => Subject::Quota(&amend.credit.scope, &amend.credit.resource),
             Self::VoidCredit(credit) => Subject::Quota(&credit.scope, &credit.resource),
-            Self::RegisterResource(Resource { name, .. }) | Self::DeleteResource(name) => Subject::Resource(name),
+            Self::RegisterResource(Resource { name, .. }) | Self::DeleteResource(name) => {
+                Subject::Resource(name)
+            }
             Self::SetPrice(price) => Subject::Resource(&price.resource),
             Self::UpdateResource(update) => Subject::Resource(update.resource()),
             Self::PutTemplate(template) => Subject::Template(&template.name),

@@ -25,7 +25,8 @@ impl Batch {
             return Err(Malformed::new("commands", problem));
         }
         for (position, command) in commands.iter().enumerate() {
-            check_part(command).map_err(|problem| Malformed::new(format!("commands[{position}]"), problem))?;
+            check_part(command)
+                .map_err(|problem| Malformed::new(format!("commands[{position}]"), problem))?;
         }
         Ok(Self { commands })
     }
@@ -50,7 +51,9 @@ fn check_part(command: &Command) -> Result<(), String> {
         }
         Action::UpgradeCluster(_) => NO_UPGRADE_IN_BATCH,
         Action::CountDenials(_) | Action::RecordOperation(_) => LEADER_ONLY,
-        Action::Automation(change) if matches!(**change, AutomationChange::ReportFinding { .. }) => LEADER_ONLY,
+        Action::Automation(change) if matches!(**change, AutomationChange::ReportFinding { .. }) => {
+            LEADER_ONLY
+        }
         _ => return Ok(()),
     };
     Err(problem.to_owned())

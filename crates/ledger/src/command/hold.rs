@@ -122,7 +122,19 @@ impl Reserve {
             }
         }
         let tags = tags.filter(|tags| **tags != Tags::default());
-        Ok(Self { lines, mode, commit, ttl_ms, tags, flags: HoldFlags::default(), cost: None, job: None, scheduling: Scheduling::default(), wait_ms: None, booking: None })
+        Ok(Self {
+            lines,
+            mode,
+            commit,
+            ttl_ms,
+            tags,
+            flags: HoldFlags::default(),
+            cost: None,
+            job: None,
+            scheduling: Scheduling::default(),
+            wait_ms: None,
+            booking: None,
+        })
     }
 
     #[must_use]

@@ -74,7 +74,6 @@ impl Reserve {
     }
 }
 
-
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub enum HoldChange {
     Priority(i32),
@@ -82,7 +81,6 @@ pub enum HoldChange {
     RunTime(u64),
     Acknowledge,
 }
-
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct Reclaim {

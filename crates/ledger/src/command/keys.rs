@@ -17,7 +17,8 @@ pub struct IdempotencyKey {
 impl Command {
     #[inline]
     pub(super) fn has_keys(&self) -> bool {
-        self.key.is_some() || self.parts().iter().any(|part| matches!(part.action, Action::Settle(HoldRef::Key(_), _)))
+        self.key.is_some()
+            || self.parts().iter().any(|part| matches!(part.action, Action::Settle(HoldRef::Key(_), _)))
     }
 
     /// Makes its keys those of one principal.

@@ -3,8 +3,8 @@
 use rust_decimal::Decimal;
 
 use super::{Mode, Reserve, check_amount_or_zero, check_duration};
+use crate::Malformed;
 use crate::value::HOUR_MS;
-use crate::{Malformed};
 
 /// Locks and prices reach a lease only when it is renewed.
 const MAX_TTL_MS: u64 = 24 * HOUR_MS;
@@ -22,12 +22,7 @@ pub struct ReportLease {
 }
 
 impl ReportLease {
-    pub fn new(
-        used: Decimal,
-        top_up: Decimal,
-        ttl_ms: Option<u64>,
-        close: bool,
-    ) -> Result<Self, Malformed> {
+    pub fn new(used: Decimal, top_up: Decimal, ttl_ms: Option<u64>, close: bool) -> Result<Self, Malformed> {
         for (field, amount) in [("used", used), ("top_up", top_up)] {
             check_amount_or_zero(amount).map_err(|problem| Malformed::new(field, problem))?;
         }

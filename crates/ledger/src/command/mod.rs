@@ -28,7 +28,11 @@ mod upgrade;
 
 use crate::Malformed;
 
-pub use self::{access::*, action::*, audit::*, automation::*, batch::*, booking::*, credit::*, hold::*, increase::*, invoice::*, job::*, keys::*, lease::*, plan::*, policy::*, precondition::*, request::*, resource::*, settlement::*, spend::*, template::*, tree::*, upgrade::*};
+pub use self::{
+    access::*, action::*, audit::*, automation::*, batch::*, booking::*, credit::*, hold::*, increase::*,
+    invoice::*, job::*, keys::*, lease::*, plan::*, policy::*, precondition::*, request::*, resource::*,
+    settlement::*, spend::*, template::*, tree::*, upgrade::*,
+};
 
 /// Most characters of a reason.
 pub const MAX_REASON: usize = 256;

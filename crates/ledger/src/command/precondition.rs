@@ -35,7 +35,8 @@ impl Command {
             return Err(Malformed::new("if_unchanged.revision", "is missing"));
         }
         if condition.holds.len() > Precondition::MAX_HOLDS {
-            let problem = format!("has {}; at most {} are allowed", condition.holds.len(), Precondition::MAX_HOLDS);
+            let problem =
+                format!("has {}; at most {} are allowed", condition.holds.len(), Precondition::MAX_HOLDS);
             return Err(Malformed::new("if_unchanged.hold_ids", problem));
         }
         Ok(Self { if_unchanged: Some(Box::new(condition)), ..self })

@@ -18,14 +18,17 @@ impl Action {
             |lines: &[HoldAmount]| lines.iter().map(|it| (it.scope.clone(), it.resource.clone())).collect();
         let (lines, field): (Vec<_>, _) = match &mut self {
             Self::Reserve(it)
-                if !it.is_scheduled() && it
-                    .job
-                    .as_ref()
-                    .is_some_and(|job| job.run_ms.is_some() || !job.alternatives.is_empty()) =>
+                if !it.is_scheduled()
+                    && it
+                        .job
+                        .as_ref()
+                        .is_some_and(|job| job.run_ms.is_some() || !job.alternatives.is_empty()) =>
             {
                 return Err(malformed("does not go with alternatives or a run time"));
             }
-            Self::Reserve(it) if !it.commit && it.mode != Mode::Partial && !it.flags.any() && !it.is_scheduled() => {
+            Self::Reserve(it)
+                if !it.commit && it.mode != Mode::Partial && !it.flags.any() && !it.is_scheduled() =>
+            {
                 (it.lines().iter().map(|it| (it.scope.clone(), it.resource.clone())).collect(), &mut it.cost)
             }
             Self::Consume(it) => (places(&it.lines), &mut it.cost),

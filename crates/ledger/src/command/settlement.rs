@@ -35,7 +35,9 @@ pub enum Settlement {
     /// Returns these amounts, first from the held part and then from the committed one. No lines mean everything.
     Release(Vec<HoldAmount>),
     /// The hold lives so long from log time now.
-    Renew { ttl_ms: u64 },
+    Renew {
+        ttl_ms: u64,
+    },
     /// The new size of each of these lines, held and committed together.
     Resize(Vec<HoldAmount>),
     /// Starts a deferred cost.
@@ -144,6 +146,11 @@ pub struct CommitActual {
 impl CommitActual {
     pub fn new(lines: Vec<HoldAmount>, labels: Labels) -> Result<Self, Malformed> {
         check_count(lines.len())?;
-        Ok(Self { lines: check_lines_by(lines, check_amount_or_zero)?, labels, is_estimate: false, cost: None })
+        Ok(Self {
+            lines: check_lines_by(lines, check_amount_or_zero)?,
+            labels,
+            is_estimate: false,
+            cost: None,
+        })
     }
 }

@@ -11,9 +11,9 @@ use super::lines::{Found, find_lines_of_kind};
 use super::settle::closed;
 use super::spend::{basis, changes, spend};
 use super::{Context, Decided, lease, reported};
-use crate::event::EventDetails;
 use crate::access::Identity;
 use crate::command::{CommitActual, HoldAmount};
+use crate::event::EventDetails;
 use crate::hold::Tags;
 use crate::money::COST;
 use crate::{
@@ -82,9 +82,12 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
     let mut spend = spend(Context { actor: &call.actor, ..cx }, &lines, Some(&tags), admitted.overruns);
     spend.hold = hold;
     let body = Body::Consumed(spend);
-    Ok(Decision::new(body, admitted.touched).with(EventDetails { actual_of: Some(id),
+    Ok(Decision::new(body, admitted.touched).with(EventDetails {
+        actual_of: Some(id),
         reported,
-        basis: basis(command.is_estimate), ..EventDetails::of_cost(admitted.cost) }))
+        basis: basis(command.is_estimate),
+        ..EventDetails::of_cost(admitted.cost)
+    }))
 }
 
 /// The meterer reports a whole call, so the part that others committed at the same price is not charged again.

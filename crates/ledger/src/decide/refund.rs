@@ -10,8 +10,8 @@ use super::admission::{self, Step};
 use super::lines::{Found, find_lines_of_kind};
 use super::spend::spend;
 use super::{Context, Decided};
-use crate::event::EventDetails;
 use crate::command::{NamedCharge, Refund};
+use crate::event::EventDetails;
 use crate::money::{COST, ChargeLine, Costing, Lost, Lots, RecordedCharge, Refunded, Size, unknown_charge};
 use crate::outcome::precondition_failed;
 use crate::state::{Reversal, Selection};
@@ -60,7 +60,8 @@ pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
         admission::admit(cx, step, Admission::unchecked(Metering::refund(state, cx.now, spent_at)))?;
     let body = Body::Refunded { spend: spend(cx, &lines, tags, Vec::new()), spent_at };
     let refunded = refunded(reversal, command.charge.as_ref().and_then(|named| named.recorded.as_ref()));
-    Ok(Decision::new(body, admitted.touched).with(EventDetails { refunded, ..EventDetails::of_cost(admitted.cost) }))
+    Ok(Decision::new(body, admitted.touched)
+        .with(EventDetails { refunded, ..EventDetails::of_cost(admitted.cost) }))
 }
 
 pub(super) fn refunded(reversal: Option<Reversal>, charge: Option<&RecordedCharge>) -> Option<Box<Refunded>> {

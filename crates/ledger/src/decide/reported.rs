@@ -65,11 +65,7 @@ fn draws_pack(state: &State, line: &Found<'_>, now: LogTime) -> bool {
 
 /// The quantities of a hold with a reported cost have no price, so settling them apart from it would make them free.
 #[inline]
-pub(super) fn check_settlement(
-    state: &State,
-    id: HoldId,
-    settlement: &Settlement,
-) -> Result<(), Rejection> {
+pub(super) fn check_settlement(state: &State, id: HoldId, settlement: &Settlement) -> Result<(), Rejection> {
     if !state.money.markups().contains_key(&id)
         || settlement.lines().is_empty()
         || matches!(settlement, Settlement::Actual(actual) if actual.cost.is_some())

@@ -12,13 +12,16 @@ use super::lines::{Found, check_governed, event_lines, find_reserved};
 use super::pool::{booking, job};
 use super::quota::transfer::most;
 use super::{Context, Decided, lease, legacy, quota_name, reported};
-use crate::event::EventDetails;
 use crate::command::{Line, Mode, Reserve};
+use crate::event::EventDetails;
 use crate::event::Reserved;
 use crate::outcome::Mismatch;
 use crate::pool::Waiter;
 use crate::value::MAX_AMOUNT;
-use crate::{Body, Decision, HoldId, HoldLine, LogTime, Place, Quota, Rejection, ResourceId, Scope, ScopeId, State, rules};
+use crate::{
+    Body, Decision, HoldId, HoldLine, LogTime, Place, Quota, Rejection, ResourceId, Scope, ScopeId, State,
+    rules,
+};
 
 /// One way to grant a reservation.
 #[derive(Clone, Copy, Default)]
@@ -109,14 +112,17 @@ pub(crate) fn reserve(
         overruns,
     };
     let queued = waiter.map(|waiter| (waiter.queued_at, waiter.origin().actor));
-    Ok(Decision::new(Body::Reserved(reserved), touched).with(EventDetails { booking,
+    Ok(Decision::new(Body::Reserved(reserved), touched).with(EventDetails {
+        booking,
         flags,
         // The priority of a non-preemptible hold matters only in the queue.
         scheduling: if scheduling.preemptible || waiter.is_some() { scheduling } else { Default::default() },
         job,
         name: waiter.map_or(terms.name(), |waiter| waiter.terms.name.as_ref()).cloned(),
         queued,
-        reported, ..EventDetails::of_cost(cost) }))
+        reported,
+        ..EventDetails::of_cost(cost)
+    }))
 }
 
 /// Each line of a new hold or a spend needs a quota, and no lock.

@@ -17,8 +17,8 @@ use super::lines::{Found, check_governed, event_line, find_lines};
 use super::pool::{job, queue};
 use super::reserve::{expiry, quota_of};
 use super::{Context, Decided, actual, lease, legacy, quota_name, refund, reported, unchanged};
-use crate::event::EventDetails;
 use crate::command::{Commit, HoldAmount, Settlement};
+use crate::event::EventDetails;
 use crate::event::{EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
 use crate::hold::{HoldFlags, RunTime};
 use crate::outcome::TooSmall;
@@ -262,7 +262,10 @@ fn resize(cx: Context<'_>, id: HoldId, lines: &[HoldAmount]) -> Decided {
     } else {
         Body::Resized { hold: hold.id, origin: hold.origin(), after, overruns: admitted.overruns }
     };
-    Ok(Decision::new(body, admitted.touched).with(EventDetails { refunded: refund::refunded(reversal, None), ..EventDetails::of_cost(admitted.cost) }))
+    Ok(Decision::new(body, admitted.touched).with(EventDetails {
+        refunded: refund::refunded(reversal, None),
+        ..EventDetails::of_cost(admitted.cost)
+    }))
 }
 
 /// What is held goes back, since its time is up.

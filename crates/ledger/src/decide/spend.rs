@@ -11,8 +11,8 @@ use super::lines::{Found, event_line, find_lines_of_kind};
 use super::quota::{check_version, existing, next_version};
 use super::reserve::check_open;
 use super::{Context, Decided, find, reported, unchanged};
-use crate::event::EventDetails;
 use crate::command::{Consume, CountDenials, ResetQuota};
+use crate::event::EventDetails;
 use crate::event::{Overrun, Spend};
 use crate::hold::{Origin, Tags};
 use crate::money::{Basis, Costing};
@@ -37,9 +37,12 @@ pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
     let admitted =
         admission::admit(cx, step, Admission { metering, ..Admission::new(cx.now, command.force) })?;
     let body = Body::Consumed(spend(cx, &lines, command.tags.as_ref(), admitted.overruns));
-    Ok(Decision::new(body, admitted.touched).with(EventDetails { spent_at: used_at,
+    Ok(Decision::new(body, admitted.touched).with(EventDetails {
+        spent_at: used_at,
         reported,
-        basis: basis(command.is_estimate), ..EventDetails::of_cost(admitted.cost) }))
+        basis: basis(command.is_estimate),
+        ..EventDetails::of_cost(admitted.cost)
+    }))
 }
 
 pub(super) fn basis(is_estimate: bool) -> Basis {

@@ -75,8 +75,9 @@ fn fitting_kind(schema: &Schema, path: &Path, depth: usize, kind: Option<&Name>)
 pub(crate) fn update(cx: Context<'_>, command: &UpdateScope) -> Decided {
     let scope = found(cx.state, &command.path)?;
     let named = command.labels.as_ref().unwrap_or(&scope.labels);
-    let is_kept =
-        |key: &str| named.get(key).is_none() && command.patch.as_ref().is_some_and(|it| it.iter().all(|gone| gone != key));
+    let is_kept = |key: &str| {
+        named.get(key).is_none() && command.patch.as_ref().is_some_and(|it| it.iter().all(|gone| gone != key))
+    };
     let mut pairs: Vec<_> = scope.labels.iter().filter(|(key, _)| is_kept(key)).chain(named.iter()).collect();
     let labels = &Labels::from_pairs("labels", &mut pairs).map_err(Rejection::Malformed)?;
     let rules = scope.rules.as_deref().map(|rules| TreeRules {

@@ -25,7 +25,10 @@ impl Event {
         let cost = if is_spend {
             root.map(|root| root.used_change.normalize()).filter(|change| !change.is_zero())
         } else {
-            self.details.reported.as_ref().map(|_| root.map(|root| root.held_change.normalize()).unwrap_or_default())
+            self.details
+                .reported
+                .as_ref()
+                .map(|_| root.map(|root| root.held_change.normalize()).unwrap_or_default())
         };
         Charging { cost, charge_id, returned: self.returned().filter(|_| plain_id().is_some()) }
     }
@@ -36,7 +39,8 @@ impl Event {
         let mut add = |place, amount: Sum| *lines.entry(place).or_default() += amount;
         if let Body::Refunded { spend, .. } = &self.body {
             spend.lines.iter().for_each(|line| add((line.scope, line.resource), line.used.into()));
-            details.cost
+            details
+                .cost
                 .iter()
                 .flat_map(|cost| &cost.charges)
                 .for_each(|it| add((it.key.scope, it.key.budget), (-it.amount).into()));
@@ -48,7 +52,8 @@ impl Event {
             }
         }
         // A spend without a receipt does not know its credit by name.
-        let unnamed = details.payments
+        let unnamed = details
+            .payments
             .iter()
             .filter(|it| details.refunded.is_none() && it.amount.is_sign_negative())
             .map(|it| Repayment {
@@ -83,8 +88,10 @@ impl Event {
     /// Its charge, which has this id. A spend without cost, windows or credits is its own receipt.
     pub fn charge(&self, id: ChargeId) -> Option<RecordedCharge> {
         let (details, mut receipt) = (&*self.details, self.details.receipt.clone());
-        let mut tags =
-            Tags { labels: details.cost.as_ref().map(|cost| cost.labels.clone()).unwrap_or_default(), ..Tags::default() };
+        let mut tags = Tags {
+            labels: details.cost.as_ref().map(|cost| cost.labels.clone()).unwrap_or_default(),
+            ..Tags::default()
+        };
         let origin = match &self.body {
             Body::Consumed(spend) => {
                 tags.labels = spend.labels.clone();

@@ -76,7 +76,13 @@ impl Decision {
     }
 
     #[inline]
-    pub(crate) fn into_event(self, revision: Revision, time: LogTime, cause: Cause, part: Option<Part>) -> Event {
+    pub(crate) fn into_event(
+        self,
+        revision: Revision,
+        time: LogTime,
+        cause: Cause,
+        part: Option<Part>,
+    ) -> Event {
         let Self { body, touched, details } = self;
         Event { revision, time, cause, part, body, touched, details }
     }
@@ -633,10 +639,7 @@ pub enum Body {
     LeaseReported { hold: HoldId, origin: Origin, after: HoldAfter, overruns: Vec<Overrun> },
 }
 
-
-
 impl Body {
-
     /// Whether it is one of the frequent events, which change only counters and a hold.
     #[inline]
     pub(crate) fn is_routine(&self) -> bool {
@@ -808,7 +811,6 @@ pub struct KeyedCause {
     /// What a repeat under the key must match.
     pub key_fingerprint: KeyFingerprint,
 }
-
 
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub enum InvoiceEvent {

@@ -1,7 +1,7 @@
 //! The events of waiters and victims.
 
 use super::EventLine;
-use crate::hold::{Origin};
+use crate::hold::Origin;
 use crate::pool::{Earmark, NoticeCause, Progress, WaitTerms};
 use crate::{HoldId, LogTime, Path, Rejection, ScopeId};
 
@@ -49,4 +49,3 @@ pub struct QueueScanned {
     pub path: Path,
     pub progress: Progress,
 }
-

@@ -6,7 +6,7 @@ use std::collections::BTreeMap;
 
 use rust_decimal::Decimal;
 
-use super::credit::Funded;
+use super::burn::Funded;
 use super::spends::Spends;
 use super::time::Settled;
 use crate::money::{
@@ -25,18 +25,6 @@ const MODEL: &str = "model";
 impl State {
     pub(super) fn write_book(&mut self, row: BookRow) {
         self.write(Row::Book(Box::new(row)));
-    }
-
-    /// At the upgrade to cluster version 15.
-    pub(super) fn begin_receipts(&mut self) {
-        if !self.tree.slots().is_empty() {
-            self.write_book(BookRow::Floor((), self.revision));
-        }
-        for (resource, scope) in self.deadlines.quotas().clone() {
-            if self.quota_at((scope, resource)).is_some_and(|quota| quota.effective().is_none()) {
-                self.change_policy(scope, resource, self.time, |_| {});
-            }
-        }
     }
 
     /// After the counters: finds the payers of an event, and records its spends.
@@ -129,12 +117,7 @@ impl State {
     }
 
     /// After the counters: the receipt of an event, with the allowance as its only payer.
-    fn draft_receipt(
-        &mut self,
-        event: &Event,
-        spends: &Spends,
-        metering: Metering,
-    ) -> Option<Receipt> {
+    fn draft_receipt(&mut self, event: &Event, spends: &Spends, metering: Metering) -> Option<Receipt> {
         let counted_at = metering.spent_at.unwrap_or(event.time);
         let date = event.details.spent_at.unwrap_or(counted_at);
         let mut sizes = BTreeMap::<Place, Size>::new();
@@ -173,7 +156,8 @@ impl State {
                 for posting in line.postings.iter_mut().filter(|_| !size.cost.is_zero()) {
                     posting.is_billed = self.is_within(posting.place.0, billed.customer);
                 }
-                if event.details.reported.is_some() || self.is_cost(resource) && self.has_markup(scope, date) {
+                if event.details.reported.is_some() || self.is_cost(resource) && self.has_markup(scope, date)
+                {
                     let all = self.labels_of(event);
                     let mut model = Vec::from_iter(all.get(MODEL).map(|value| (MODEL, value)));
                     line.labels =
@@ -242,13 +226,7 @@ impl State {
     }
 
     /// Once credits have paid: adds the receipt to debts, statements and lots.
-    fn file_receipt(
-        &mut self,
-        event: &Event,
-        accounting: &mut Accounting,
-        is_claimed: bool,
-        at: LogTime,
-    ) {
+    fn file_receipt(&mut self, event: &Event, accounting: &mut Accounting, is_claimed: bool, at: LogTime) {
         let Some(receipt) = &mut accounting.receipt else { return };
         for line in &mut receipt.lines {
             if self.has(rules::PAY_ONCE) {

@@ -39,8 +39,8 @@ impl State {
     pub(super) fn note_borrowing(&mut self, event: &Event) {
         let growths: Vec<_> = self.growths(event).collect();
         let Some(root) = growths.first().map(|(place, _)| self.root_of(place.0)) else { return };
-        let is_new =
-            event.details.scheduling.preemptible || self.pool.resources_at(root).any(|top| self.is_pooled(top));
+        let is_new = event.details.scheduling.preemptible
+            || self.pool.resources_at(root).any(|top| self.is_pooled(top));
         if !is_new && self.pool.history(root).is_none() {
             return;
         }

@@ -58,13 +58,7 @@ impl State {
     }
 
     /// A hold becomes what an event says, or is closed when nothing is left.
-    pub(crate) fn settle(
-        &mut self,
-        event: &Event,
-        id: HoldId,
-        after: Option<&HoldAfter>,
-        closed: HoldState,
-    ) {
+    pub(crate) fn settle(&mut self, event: &Event, id: HoldId, after: Option<&HoldAfter>, closed: HoldState) {
         self.note_release(event, id);
         let is_kept = self.keep_for_meterer(event, id);
         if let Some(after) = after {

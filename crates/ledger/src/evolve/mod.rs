@@ -10,6 +10,7 @@ mod access;
 mod alerts;
 mod automation;
 mod billing;
+mod burn;
 mod charge;
 mod credit;
 mod history;
@@ -31,6 +32,7 @@ mod spends;
 mod statement;
 mod time;
 mod tree;
+mod upgrade;
 
 use smallvec::SmallVec;
 
@@ -41,11 +43,10 @@ use crate::hold::HoldFlags;
 use crate::money::Accounting;
 use crate::outcome::Details;
 use crate::retry::IdSpaces;
-use crate::state::{Archived, Count, Due, EPOCHS_SINCE, Epoch, Reversal, Row, RowKey};
+use crate::state::{Archived, Count, Due, Epoch, Reversal, Row, RowKey};
 use crate::tree::{Account, Applied, Floors, IncreaseId, Metering};
 use crate::{
-    Body, Cause, Decision, Event, Grant, Granted, HoldState, LogTime, Place, ResourceId, ScopeId,
-    State, rules,
+    Body, Cause, Decision, Event, Grant, Granted, HoldState, LogTime, Place, ResourceId, ScopeId, State,
 };
 
 impl State {
@@ -326,31 +327,8 @@ impl State {
                 self.count_overruns(overruns);
             }
             Body::EventsCompacted { through, .. } => self.compacted_at = *through,
-            Body::ClusterUpgraded { version, reopened_from_ms, raised, monthly_tiers: is_new, .. } => {
-                if *is_new {
-                    self.make_tiers_monthly();
-                }
-                raised.iter().for_each(|raised| self.rescale(raised));
-                self.mark(RowKey::Globals);
-                self.upgrade_request_floor(*reopened_from_ms);
-                self.begin_floors();
-                let (had_receipts, paid_once) = (self.has(rules::RECEIPTS), self.has(rules::PAY_ONCE));
-                self.globals.version = *version;
-                self.reindex_pools();
-                if !had_receipts && self.has(rules::RECEIPTS) {
-                    self.begin_receipts();
-                }
-                if !paid_once && self.has(rules::PAY_ONCE) {
-                    self.begin_paying_once();
-                }
-                self.directory.invalidate();
-                if *is_new && self.has(rules::NEW_LEDGER_SETTINGS) {
-                    self.globals.settings.begin_new_ledger();
-                }
-                if *is_new && self.has(rules::TIERS_LIMIT_GPUS) {
-                    self.close_tiers_to_gpus();
-                }
-                self.watch_all_exhaustions();
+            Body::ClusterUpgraded { version, reopened_from_ms, raised, monthly_tiers, .. } => {
+                self.upgrade(*version, *reopened_from_ms, raised, *monthly_tiers);
             }
             Body::ClusterSettingsUpdated { settings, .. } => {
                 self.mark(RowKey::Globals);
@@ -358,10 +336,7 @@ impl State {
             }
             Body::EpochStarted { id, .. } => {
                 self.mark(RowKey::Globals);
-                if !self.has(rules::EPOCHS) {
-                    self.upgrade_request_floor(None);
-                    self.globals.version = EPOCHS_SINCE;
-                }
+                self.upgrade_for_epoch();
                 self.globals.epochs.push(Epoch { id: *id, first: event.revision });
                 // As for hold ids, the range of the epoch lies above all numbers of the lost future.
                 self.skip_numbers_through(self.epoch().hold_offset().saturating_add(event.revision));

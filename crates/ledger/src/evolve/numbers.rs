@@ -5,14 +5,6 @@ use crate::tree::{Floors, PathHistory};
 use crate::{ResourceId, ScopeId, State, rules};
 
 impl State {
-    /// At the upgrade to version 13, before which deletions and moves left no record. An event raises a number by at
-    /// most one, so the revision bounds them all.
-    pub(crate) fn begin_floors(&mut self) {
-        if !self.has(rules::NUMBER_FLOORS) && !self.tree.slots().is_empty() {
-            self.skip_numbers_through(self.revision);
-        }
-    }
-
     /// Any number up to this one may have been used at any path.
     pub(crate) fn skip_numbers_through(&mut self, number: u64) {
         self.mark(RowKey::Globals);

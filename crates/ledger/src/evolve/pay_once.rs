@@ -1,8 +1,6 @@
 //! Within a customer, each part of a charge has one payment, or else one debt, which ends when it is invoiced.
 
-use std::collections::BTreeMap;
-
-use super::credit::Burn;
+use super::burn::Burn;
 use crate::money::{Accounting, COST, ChargeLine, CreditKind, Posting, add_payment};
 use crate::outcome::Payer;
 use crate::value::Sum;
@@ -60,28 +58,7 @@ impl State {
         }
     }
 
-    /// At the upgrade. Older rules also left debts of units, and at further levels, for cost that a statement has.
-    pub(super) fn begin_paying_once(&mut self) {
-        self.class_credits(None);
-        let mut ended: BTreeMap<_, _> = self.money.debts().keys().map(|place| (*place, Vec::new())).collect();
-        let lots = self.money.lots().iter().filter(|_| !self.money.debts().is_empty());
-        for line in lots.flat_map(|(place, lots)| lots.unpack(*place).kept).map(|lot| lot.line) {
-            let Some(billed) = line.billed.filter(|_| !line.size.cost.is_zero()) else { continue };
-            let is_own = |it: &&Posting| {
-                self.find_scope(it.place.0).is_some() && self.is_within(it.place.0, billed.customer)
-            };
-            for posting in line.postings.iter().filter(|it| !it.is_billed).filter(is_own) {
-                let ids = posting
-                    .payers
-                    .iter()
-                    .filter_map(|it| if let Payer::Debt(id) = it.0 { Some((id, it.1)) } else { None });
-                ended.entry(posting.place).or_default().extend(ids);
-            }
-        }
-        ended.into_iter().for_each(|(place, ids)| self.end_debt_at(place, &ids));
-    }
-
-    fn end_debt_at(&mut self, place: Place, ids: &[(Revision, Sum)]) {
+    pub(super) fn end_debt_at(&mut self, place: Place, ids: &[(Revision, Sum)]) {
         if self.money.debts().get(&place).is_none_or(|debts| debts.owed().is_zero())
             || self.quota_at(place).is_none()
         {

@@ -2,7 +2,7 @@
 
 use std::sync::Arc;
 
-use super::credit::Burn;
+use super::burn::Burn;
 use crate::money::{
     Accounting, BookKey, BookRow, ChargeLine, Credit, CreditKind, Phase, Posting, add_payment, take_last,
 };

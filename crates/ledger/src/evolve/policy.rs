@@ -30,8 +30,8 @@ impl State {
                     let quota = account.quota.get_or_insert_with(Quota::inheriting);
                     quota.set_policy(policy, at, zero, cluster_version);
                     if let Some(exceptions) = event.details.exceptions.as_deref() {
-quota.set_exceptions(exceptions.clone());
-}
+                        quota.set_exceptions(exceptions.clone());
+                    }
                     if let Some(id) = scheduled {
                         drop_scheduled(account, *id);
                     }

@@ -11,9 +11,7 @@ use crate::pool::{
     Progress, Scheduling, Waiter,
 };
 use crate::state::{Due, Row, RowKey};
-use crate::{
-    Body, Event, HoldId, HoldState, LogTime, Place, ResourceKind, Revision, ScopeId, State, rules,
-};
+use crate::{Body, Event, HoldId, HoldState, LogTime, Place, ResourceKind, Revision, ScopeId, State, rules};
 
 /// The claimants of a tree whose money each spend checks.
 const MAX_WATCHED_CLAIMANTS: usize = 16;

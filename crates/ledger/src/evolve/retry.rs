@@ -4,13 +4,10 @@ use crate::outcome::Verdict;
 use crate::retry::{Decided, HoldKey, Key, KeyFingerprint, KeyOutcome, Remembered, WINDOW_MS};
 use crate::state::RowKey;
 use crate::value::{MINUTE_MS, Setting};
-use crate::{Cause, Event, Grant, Granted, HoldId, RequestId, Revision, State, rules};
+use crate::{Cause, Event, Grant, Granted, HoldId, Revision, State, rules};
 
 /// How many expired keys each decided request removes. More than one, so that the table shrinks under any load.
 const FORGOTTEN_PER_REQUEST: usize = 8;
-
-/// An id made so long before a ledger reached that version stays refused: no retry comes a year late.
-const ANCIENT_MS: u64 = 365 * 24 * WINDOW_MS;
 
 impl State {
     /// Gives a new hold the key of its reservation.
@@ -107,19 +104,5 @@ impl State {
         let first = if minutes.is_empty() { 0 } else { self.revision };
         minutes.retain(|earlier, _| minute.saturating_sub(*earlier) <= WINDOW_MS / MINUTE_MS);
         minutes.insert(minute, first);
-    }
-
-    /// What an upgrade does to the floor. Version 12 raised it by log time, so it stays unless the event says
-    /// which ids were never used.
-    pub(crate) fn upgrade_request_floor(&mut self, reopened_from_ms: Option<u64>) {
-        self.globals.recent_minutes.clear();
-        let ancient = RequestId::just_before(self.time.saturating_sub(ANCIENT_MS));
-        match reopened_from_ms {
-            Some(from_ms) => self.retries.requests.restore(RequestId::just_before(from_ms)),
-            None if !self.has(rules::REQUEST_FLOOR) => {
-                self.retries.requests.restore(self.retries.requests.floor().max(ancient));
-            }
-            None => {}
-        }
     }
 }

@@ -1,19 +1,17 @@
 //! Folding what concerns time: meters, prices, billings and bookings.
 
 use std::collections::{BTreeMap, BTreeSet};
-use std::sync::Arc;
 
 use crate::command::{CountDenials, MAX_COUNTED};
 use crate::decide::quota_name;
 use crate::event::{EventLine, PriceListed};
-use crate::money::{Billing, COST, PriceEntry, PriceKey, row_number, with_step};
+use crate::money::{Billing, PriceEntry, PriceKey, row_number, with_step};
 use crate::pool::{BookedLine, Booking};
 use crate::state::{Row, RowKey};
-use crate::tree::{Limit, Metering, Template, Terms, Timing};
-use crate::value::Every;
+use crate::tree::Metering;
 use crate::{
-    Body, Cause, Event, HoldId, HoldLine, HoldState, LogTime, Place, Policy, Quota, Rejection,
-    ResourceId, ResourceKind, ScopeId, State, rules,
+    Body, Cause, Event, HoldId, HoldLine, HoldState, LogTime, Place, Quota, Rejection, ResourceId,
+    ResourceKind, ScopeId, State, rules,
 };
 
 /// By account, the units that an event charges after they had been accruing.
@@ -124,7 +122,9 @@ impl State {
             {
                 return Metering::expired(self, now, lease);
             }
-            Body::Consumed(spend) if spend.hold.is_none() => Metering::spending(self, now, event.details.spent_at),
+            Body::Consumed(spend) if spend.hold.is_none() => {
+                Metering::spending(self, now, event.details.spent_at)
+            }
             Body::Reserved(_)
             | Body::LeaseReported { .. }
             | Body::Consumed(_)
@@ -158,7 +158,9 @@ impl State {
     #[inline]
     pub(crate) fn settled_by(&self, event: &Event) -> Settled {
         let mut settled = Settled::new();
-        if let Some(billing) = event.details.cost.as_ref().and(event.hold()).and_then(|hold| self.billing(hold)) {
+        if let Some(billing) =
+            event.details.cost.as_ref().and(event.hold()).and_then(|hold| self.billing(hold))
+        {
             for line in billing.lines.iter().filter(|_| !billing.prepaid) {
                 for scope in self.path_up(line.key.scope) {
                     *settled.entry((scope.id, line.key.budget)).or_default() +=
@@ -286,40 +288,6 @@ impl State {
     pub(crate) fn end_draw(&mut self, hold: HoldId) {
         if let Some(booking) = self.booking_of(hold).map(|booking| booking.id) {
             self.set_draw(booking, hold, false);
-        }
-    }
-
-    /// The templates of an empty ledger cannot change, since old events are verified from them.
-    pub(crate) fn make_tiers_monthly(&mut self) {
-        let shipped = Self::default();
-        let cost = shipped.catalogue().find(|(_, resource)| resource.name.as_str() == COST).map(|(id, _)| id);
-        let untouched =
-            shipped.templates().filter_map(|tier| self.template(&tier.name)).filter(|tier| tier.version == 1);
-        for mut tier in untouched.map(|tier| Template::clone(tier)).collect::<Vec<_>>() {
-            for (_, policy) in tier.quotas.iter_mut().filter(|(id, _)| Some(*id) == cost) {
-                let monthly = Timing { period: Some(Every::Month), ..Timing::NONE };
-                *policy = Policy::with_timing(policy.limit, policy.terms().clone(), monthly);
-            }
-            self.put_template(&Arc::new(tier));
-        }
-    }
-
-    /// A tier that is silent about GPUs leaves its scope all those of the parent, or the limit of its last tier.
-    pub(crate) fn close_tiers_to_gpus(&mut self) {
-        let Some((gpus, _)) = self.catalogue().find(|(_, it)| it.name.as_str() == "concurrent_gpus") else {
-            return;
-        };
-        let untouched = self.templates().filter(|it| it.version == 1);
-        for mut tier in untouched.map(|tier| Template::clone(tier)).collect::<Vec<_>>() {
-            let limit = match tier.name.as_str() {
-                "free" | "developer" => Limit::Amount(self.zero(gpus)),
-                "enterprise" => Limit::Inherit,
-                _ => continue,
-            };
-            if let Err(at) = tier.quotas.binary_search_by_key(&gpus, |(id, _)| *id) {
-                tier.quotas.insert(at, (gpus, Policy::new(limit, Terms::default())));
-                self.put_template(&Arc::new(tier));
-            }
         }
     }
 

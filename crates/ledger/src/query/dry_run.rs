@@ -27,7 +27,6 @@ impl DryRun<'_> {
         self.decide(reserve).map(drop)
     }
 
-
     /// As [`Self::check`], for a preemptible hold.
     pub fn check_preemptible(self, reserve: &Reserve) -> Result<(), Rejection> {
         let mut preemptible = reserve.clone();
@@ -63,7 +62,12 @@ pub fn dry_run_each(
             .map_or(Ok(()), |asker| asker.permit(state, now)?.request(&command))
             .and_then(|()| {
                 let (mut decided, events) = (decide(Context::new(state, now)), &mut Vec::new());
-                Recorder::new(state, now, events).review(&mut decided, &command.action, asker.as_ref(), decide)?;
+                Recorder::new(state, now, events).review(
+                    &mut decided,
+                    &command.action,
+                    asker.as_ref(),
+                    decide,
+                )?;
                 decided
             })
             .map_err(Box::new)

@@ -23,7 +23,7 @@ pub fn export_to(state: &State, within: Option<ScopeId>, depth: usize) -> Plan {
         resources: state.catalogue().map(|(_, resource)| resource.clone()).collect(),
         templates: state.templates().map(|template| planned_template(state, template)).collect(),
         scopes: scopes(state, within, depth).map(|scope| planned_scope(state, scope)).collect(),
-..Plan::default()
+        ..Plan::default()
     }
 }
 
@@ -155,7 +155,7 @@ pub fn supplement(state: &State, scope: &Scope, now: LogTime) -> Plan {
             .map(name)
             .collect(),
         oversubscribed: counted.filter(|id| is_oversubscribed(state, scope, *id)).map(name).collect(),
-..Plan::default()
+        ..Plan::default()
     }
 }
 

@@ -141,7 +141,6 @@ impl Name {
     pub fn as_str(&self) -> &str {
         &self.0
     }
-
 }
 
 impl Borrow<str> for Name {

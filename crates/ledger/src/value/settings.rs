@@ -76,7 +76,6 @@ impl Setting {
         Bounds { field, least, default, most }
     }
 
-
     /// Its name in the protocol.
     pub const fn field(self) -> &'static str {
         self.bounds().field

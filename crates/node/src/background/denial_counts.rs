@@ -4,9 +4,9 @@ use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use quorate_codec::batch::Prepared;
-use quorate_ledger::command::Action;
+use quorate_ledger::RequestId;
 use quorate_ledger::access::SYSTEM;
-use quorate_ledger::{RequestId};
+use quorate_ledger::command::Action;
 use tokio::time::{Instant, sleep};
 
 use super::retention::own_actor;
@@ -43,8 +43,12 @@ impl DenialRecorder {
         let is_full = counts.counts().len() == quorate_ledger::command::MAX_COUNTED;
         let random = u128::from(self.context.rng.next_u64()) << 64 | u128::from(self.context.rng.next_u64());
         let id = RequestId::made_at(times.for_request_id(&self.context.state(), SYSTEM), random);
-        let request =
-            Prepared::new(id, own_actor(&self.context.state()), Arc::from(""), Action::CountDenials(counts).into());
+        let request = Prepared::new(
+            id,
+            own_actor(&self.context.state()),
+            Arc::from(""),
+            Action::CountDenials(counts).into(),
+        );
         match self.writes.decide(request, deadline).await {
             Ok(outcome) => (is_full && outcome.verdict.is_ok()).then_some(()),
             Err(error) => {

@@ -196,7 +196,11 @@ impl WritePath {
         {
             return None;
         }
-        Some(Outcome { revision: self.context.state().revision(), replayed: false, verdict: Err(Box::new(rejection)) })
+        Some(Outcome {
+            revision: self.context.state().revision(),
+            replayed: false,
+            verdict: Err(Box::new(rejection)),
+        })
     }
 
     /// Advances log time, by an empty entry if no other is due. Fails unless this node leads.

@@ -6,8 +6,8 @@ use std::time::Duration;
 
 use quorate_base::panics::{Isolated, isolate};
 use quorate_codec::automation::encode_notification;
+use quorate_ledger::Revision;
 use quorate_ledger::command::{Action, AutomationChange};
-use quorate_ledger::{Revision};
 use quorate_node::Node;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 

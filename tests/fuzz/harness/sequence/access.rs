@@ -2,9 +2,9 @@
 
 use std::sync::Arc;
 
-use quorate_ledger::command::{AccessChange, Assignment, NewKey, PlanWithGrants};
 use quorate_ledger::access::{Identity, Permissions, PrincipalName, credential_of};
 use quorate_ledger::command::Plan;
+use quorate_ledger::command::{AccessChange, Assignment, NewKey, PlanWithGrants};
 use quorate_ledger::{Command, LogTime, State};
 
 use super::source::Source;

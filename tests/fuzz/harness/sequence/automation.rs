@@ -1,10 +1,10 @@
 //! Rules, autoscaling and alerts out of bytes. They are made as messages, since decoding fills in their defaults.
 
+use quorate::proto::v1;
 use quorate_codec::command;
 use quorate_codec::command::Message;
 use quorate_ledger::tree::{Autoscale, Step};
 use quorate_ledger::{Command, State};
-use quorate::proto::v1;
 use rust_decimal::Decimal;
 
 use super::source::Source;

@@ -1,10 +1,10 @@
 //! Whether what is admitted leaves the room of bookings, by adding up all bookings and holds.
 
 use ethnum::I256;
-use quorate_ledger::value::Window;
 use quorate_ledger::hold::HoldLine;
-use quorate_ledger::{Body, Event, HoldId, LogTime, ResourceId, ScopeId, State};
 use quorate_ledger::tree::DEFAULT_NOTICE_MS;
+use quorate_ledger::value::Window;
+use quorate_ledger::{Body, Event, HoldId, LogTime, ResourceId, ScopeId, State};
 
 use super::exact::Exact;
 

@@ -15,24 +15,27 @@
 use std::collections::BTreeMap;
 
 use ethnum::I256;
+use quorate::proto::storage::v1 as storage;
+use quorate_codec::batch;
 use quorate_codec::block::in_full;
 use quorate_codec::event::Position;
-use quorate_codec::batch;
 use quorate_codec::{event, local, rows, view};
 use quorate_ledger::access::Identity;
-use quorate_ledger::event::AutomationEvent;
 use quorate_ledger::automation::EntryKey;
 use quorate_ledger::command::Mode;
-use quorate_ledger::query::drift;
+use quorate_ledger::event::AutomationEvent;
 use quorate_ledger::event::{Overrun, OverrunReason, Touched};
 use quorate_ledger::hold::HoldLine;
-use quorate_ledger::tree::{ClockKind, Clocks};
-use quorate_ledger::tree::Rule;
+use quorate_ledger::query::drift;
 use quorate_ledger::state::{Row, RowKey};
 use quorate_ledger::tree::Account;
 use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::{Applied, Body, Cause, Command, Event, Limit, LogTime, Quota, Request, ResourceId, ResourceKind, Scope, ScopeId, Stamp, State};
-use quorate::proto::storage::v1 as storage;
+use quorate_ledger::tree::Rule;
+use quorate_ledger::tree::{ClockKind, Clocks};
+use quorate_ledger::{
+    Applied, Body, Cause, Command, Event, Limit, LogTime, Quota, Request, ResourceId, ResourceKind, Scope,
+    ScopeId, Stamp, State,
+};
 
 use super::exact::Exact;
 use super::spent::{Spent, charges};

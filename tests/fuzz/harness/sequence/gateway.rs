@@ -1,13 +1,15 @@
 //! The commands of cluster version 14 out of bytes: actual use, caps, rate refunds, credits and prices by label.
 
-use quorate_ledger::value::Every;
-use quorate_ledger::command::{AddCredit, CommitActual, CreditName, HoldAmount, Line, Mode, NewPolicy, Reserve, SetPrice};
+use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::command::{
+    AddCredit, CommitActual, CreditName, HoldAmount, Line, Mode, NewPolicy, Reserve, SetPrice,
+};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::tree::PolicyField;
-use quorate_ledger::value::version::NEWEST;
-use quorate_ledger::command::UpgradeCluster;
-use quorate_ledger::{Command, Labels, Resource, ResourceKind, State};
 use quorate_ledger::tree::{Cap, Pacing};
+use quorate_ledger::value::Every;
+use quorate_ledger::value::version::NEWEST;
+use quorate_ledger::{Command, Labels, Resource, ResourceKind, State};
 use rust_decimal::Decimal;
 
 use super::steps::{Asker, name, path, set, span};

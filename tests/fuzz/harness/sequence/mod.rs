@@ -22,10 +22,10 @@ use std::ops::Range;
 
 use quorate_codec::batch;
 use quorate_codec::{keys, rows};
+use quorate_ledger::apply::apply;
 use quorate_ledger::apply::{RefusedClock, Stamp};
 use quorate_ledger::state::Row;
 use quorate_ledger::{Command, Request, RequestId, ResourceId, State, preview};
-use quorate_ledger::apply::apply;
 
 use self::check::Follower;
 use self::source::Source;

@@ -1,12 +1,15 @@
 //! The commands of cluster version 13 out of bytes: spends, periods, rates, prices and bookings.
 
 use quorate_ledger::Command;
-use quorate_ledger::value::{Anchor, Every, Zone};
-use quorate_ledger::command::{Consume, CreateBooking, Forced, HoldAmount, Line, Mode, NewLimit, NewPolicy, Refund, Repeat, Reserve, ReserveBooked, ResetQuota, SetPrice};
+use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::command::{
+    Consume, CreateBooking, Forced, HoldAmount, Line, Mode, NewLimit, NewPolicy, Refund, Repeat, Reserve,
+    ReserveBooked, ResetQuota, SetPrice,
+};
 use quorate_ledger::hold::Tags;
 use quorate_ledger::tree::{Rate, Timing};
 use quorate_ledger::value::version::{NEWEST, Version};
-use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::value::{Anchor, Every, Zone};
 use rust_decimal::Decimal;
 
 use super::source::Source;

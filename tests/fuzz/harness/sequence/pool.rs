@@ -1,10 +1,10 @@
 //! Commands of a shared pool out of bytes: guarantees, waiting, preemptible holds and booking extension.
 
+use quorate::proto::{FieldMask, v1};
 use quorate_codec::command;
 use quorate_codec::command::Message;
 use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::{Command, State};
-use quorate::proto::{FieldMask, v1};
 
 use super::steps::{Asker, PATHS, name, span};
 

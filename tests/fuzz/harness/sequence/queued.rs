@@ -1,7 +1,7 @@
 //! The invariants of waiters and victims.
 
-use quorate_ledger::{Body, Event, LogTime, State};
 use quorate_ledger::event::{QueueChange, WaitEnd};
+use quorate_ledger::{Body, Event, LogTime, State};
 
 /// Whether an event is the grant of a waiter.
 pub fn is_grant(event: &Event) -> bool {

@@ -3,8 +3,8 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use ethnum::I256;
-use quorate_ledger::money::Charged;
 use quorate_ledger::hold::HoldLine;
+use quorate_ledger::money::Charged;
 use quorate_ledger::{Body, Event, ResourceId, ResourceKind, ScopeId, State};
 
 use super::exact::Exact;

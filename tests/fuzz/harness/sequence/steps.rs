@@ -3,11 +3,16 @@
 
 use std::sync::Arc;
 
-use quorate_ledger::command::{AdjustQuota, ApplyTemplate, Batch, CancelSchedule, Commit, CreateScope, DeleteQuota, DeleteScope, HoldAmount, Line, LockQuota, Mode, MoveScope, NewLimit, NewPolicy, OverrideQuota, Plan, PlannedQuota, PlannedScope, PutTemplate, Release, Renew, Reserve, Resize, SetQuota, TemplateQuota, TransferQuota, UnlockQuota, UpdateScope};
+use quorate_ledger::command::{
+    AdjustQuota, ApplyTemplate, Batch, CancelSchedule, Commit, CreateScope, DeleteQuota, DeleteScope,
+    HoldAmount, Line, LockQuota, Mode, MoveScope, NewLimit, NewPolicy, OverrideQuota, Plan, PlannedQuota,
+    PlannedScope, PutTemplate, Release, Renew, Reserve, Resize, SetQuota, TemplateQuota, TransferQuota,
+    UnlockQuota, UpdateScope,
+};
 use quorate_ledger::hold::Tags;
-use quorate_ledger::tree::{Enforcement, OnReduce, PolicyField};
 use quorate_ledger::tree::Timing;
 use quorate_ledger::tree::{ChildPolicy, Schema};
+use quorate_ledger::tree::{Enforcement, OnReduce, PolicyField};
 use quorate_ledger::{Command, Labels, Name, Path, Resource, ResourceKind, State};
 use rust_decimal::Decimal;
 

@@ -2,13 +2,13 @@
 
 use quorate::client::v1::Event;
 use quorate::client::v1::event::Body;
-use quorate_codec::event::Position;
 use quorate_codec::batch;
+use quorate_codec::event::Position;
 use quorate_codec::{command, event};
-use quorate_ledger::value::version::NEWEST;
-use quorate_ledger::command::UpgradeCluster;
-use quorate_ledger::{Command, Request, RequestId, State};
 use quorate_ledger::apply::apply;
+use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::value::version::NEWEST;
+use quorate_ledger::{Command, Request, RequestId, State};
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 

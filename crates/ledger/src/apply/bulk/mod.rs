@@ -13,9 +13,8 @@ use quorate_base::planted::{Bug, planted};
 
 use super::{Asked, Cost, Recorder};
 use crate::command::{
-    AccessChange, Action, ApplyTemplate, AutomationChange, CancelSchedule, CreateScope,
-    MAX_BATCH, NewLimit, NewPolicy, Plan, PlannedScope, SetQuota, UpdateResource,
-    UpdateScope,
+    AccessChange, Action, ApplyTemplate, AutomationChange, CancelSchedule, CreateScope, MAX_BATCH, NewLimit,
+    NewPolicy, Plan, PlannedScope, SetQuota, UpdateResource, UpdateScope,
 };
 use crate::decide::permit::Permit;
 use crate::decide::quota::guarantee::Baseline;
@@ -53,7 +52,8 @@ pub(crate) enum Carried {
 impl Recorder<'_> {
     /// Folds at most `most` parts, or none. Only a dry run on a copy of the state may have more than a batch.
     pub(crate) fn parts(&mut self, asked: &Asked<'_>, most: usize) -> Result<Carried, Rejection> {
-        let (savepoint, &Command { ref action, force, .. }) = (self.state.savepoint(), &asked.request.command);
+        let (savepoint, &Command { ref action, force, .. }) =
+            (self.state.savepoint(), &asked.request.command);
         let mut parts = Parts {
             actor: &self.state.plain_actor(&asked.request.actor),
             state: self.state,
@@ -242,7 +242,6 @@ impl Parts<'_> {
             format!("leads to more than {} changes, which is the most at once: split it", self.most);
         Err(malformed("plan", problem))
     }
-
 
     fn fold(&mut self, decision: Decision) {
         match &decision.body {

@@ -7,9 +7,9 @@ use super::charge::{self, Admission, Change};
 use super::overflow::uncountable;
 use super::run_cost::{self, RunCost};
 use super::{LineChange, Step};
-use crate::event::EventDetails;
 use crate::decide::price::check_priced;
 use crate::decide::{Context, Decided, admission, lease, legacy, settle};
+use crate::event::EventDetails;
 use crate::event::ItemizedCost;
 use crate::money::{
     Billing, BillingLine, COST, Charged, CostKey, Costing, Flow, HOUR, LineItem, QUANTITY_DECIMALS,

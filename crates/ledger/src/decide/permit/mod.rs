@@ -16,8 +16,7 @@ use quorate_base::planted::{Bug, planted};
 use super::lines::hold_named;
 use crate::access::{Asker, Permission, Permissions, Rights, lacks, permission_denied};
 use crate::command::{
-    Action, CommitActual, Consume, HoldAmount, HoldRef, Mode, MoveScope, Plan,
-    Reserve, Settlement, Subject,
+    Action, CommitActual, Consume, HoldAmount, HoldRef, Mode, MoveScope, Plan, Reserve, Settlement, Subject,
 };
 use crate::event::OverrunReason;
 use crate::hold::BookingId;
@@ -164,10 +163,7 @@ impl<'a> Permit<'a> {
 
     /// After a command is decided: force ends where the grant does.
     #[inline]
-    pub(crate) fn decision(
-        self,
-        decision @ Decision { body, details, .. }: &Decision,
-    ) -> Allowed {
+    pub(crate) fn decision(self, decision @ Decision { body, details, .. }: &Decision) -> Allowed {
         if self.rights.top() != Permissions::ALL && self.state.has(rules::PAYER_RIGHTS) {
             self.payer(decision)?;
         }
@@ -180,7 +176,9 @@ impl<'a> Permit<'a> {
             Body::Consumed(spend) if details.actual_of.is_some() => {
                 return self.whole(Permission::Actuals, "hold", spend.lines.iter().map(|line| &line.path));
             }
-            Body::Consumed(_) if details.spent_at.is_some() && self.state.has(rules::LATE_USE) => return Ok(()),
+            Body::Consumed(_) if details.spent_at.is_some() && self.state.has(rules::LATE_USE) => {
+                return Ok(());
+            }
             Body::Reserved(reserved) => &reserved.overruns,
             Body::Automation(event) => return self.automation(event),
             Body::Consumed(spend) => &spend.overruns,
@@ -231,10 +229,7 @@ impl<'a> Permit<'a> {
     }
 
     #[inline]
-    pub(crate) fn reserve(
-        self,
-        command: &Reserve,
-    ) -> Allowed {
+    pub(crate) fn reserve(self, command: &Reserve) -> Allowed {
         let scopes = || command.lines().iter().map(|line| &line.scope);
         self.at(
             Permission::Reserve,

@@ -6,7 +6,7 @@ use quorate_base::reason;
 
 use super::{Allowed, Permit};
 use crate::access::{Permission, Permissions, Rights};
-use crate::command::{Action, };
+use crate::command::Action;
 use crate::event::AutomationEvent;
 use crate::value::{Fill, Setting};
 use crate::{Path, Rejection, Scope, State, refusal};

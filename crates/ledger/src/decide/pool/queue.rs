@@ -36,8 +36,9 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reserve: &Reserve) -> Decided {
     check_name(cx, reserve)?;
     // A mistake in any alternative is told, even if another fits.
     let choices: Vec<_> = reserve.choices().map(|it| held_lines(cx.state, it)).collect::<Result<_, _>>()?;
-    let decide =
-        |(alternative, _)| reserve::reserve(cx, reserve, Attempt { alternative, ..Attempt::default() }, None, true);
+    let decide = |(alternative, _)| {
+        reserve::reserve(cx, reserve, Attempt { alternative, ..Attempt::default() }, None, true)
+    };
     let rejections = match choose(cx.state, (0..).zip(&choices).map(decide)) {
         Ok(decision) => return Ok(decision),
         Err(rejections) => rejections,

@@ -65,7 +65,8 @@ pub(crate) fn set(cx: Context<'_>, command: &SetQuota) -> Decided {
         }
         None => {
             let exceptions = exceptions::after_patch(cx.state, scope, resource, &after, fields.as_deref());
-            change_policy(cx, scope, resource, after).map(|decision| decision.edited(|details| details.exceptions = exceptions))
+            change_policy(cx, scope, resource, after)
+                .map(|decision| decision.edited(|details| details.exceptions = exceptions))
         }
     }
 }

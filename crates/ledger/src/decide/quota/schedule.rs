@@ -207,7 +207,8 @@ fn change_due(
     let drain = drained(cx, scope, resource, &after, policy.terms().on_reduce);
     let fields = if let Planned::Change { fields, .. } = &item.plan { fields.as_deref() } else { None };
     let exceptions = exceptions::after_patch(cx.state, scope, resource, &policy, fields);
-    policy_set(cx, scope, resource, policy, drain, Some(item.id)).edited(|details| details.exceptions = exceptions)
+    policy_set(cx, scope, resource, policy, drain, Some(item.id))
+        .edited(|details| details.exceptions = exceptions)
 }
 
 /// An override begins (with its limit) or ends.

@@ -64,7 +64,8 @@ pub fn parts(
     apply(&mut state, time, &[]);
     let mut whole = request(&mut state, time, actor, plan)?;
     let plan = plan_of(&whole);
-    let deletions = if plan.prune { prune::deletions(context(&state, time, &whole), plan)? } else { Vec::new() };
+    let deletions =
+        if plan.prune { prune::deletions(context(&state, time, &whole), plan)? } else { Vec::new() };
     let mut doomed = plan.absent.clone();
     doomed.retain(|quota| {
         state
@@ -76,8 +77,9 @@ pub fn parts(
     let savepoint = state.savepoint();
     let events = run(&mut state, time, &whole, MAX_CHANGES)?;
     let commands = |removal| {
-        let is_late =
-            |deletion: &Command| removal == Removal::Last && matches!(deletion.action, Action::DeleteQuota(_));
+        let is_late = |deletion: &Command| {
+            removal == Removal::Last && matches!(deletion.action, Action::DeleteQuota(_))
+        };
         let (late, mut early): (Vec<_>, _) = deletions.iter().cloned().partition(is_late);
         let lowered = order::lowered_guarantees(&state, &before, &events).map_or_else(Vec::new, |steps| {
             // The guarantees of pruned scopes would be in the way.
@@ -161,12 +163,7 @@ fn dry_run(state: &mut State, time: LogTime, commands: Vec<Command>) -> Result<V
 }
 
 /// The request of a whole plan. A template that an interrupted rollout has put already meets its `if_version`.
-fn request(
-    state: &mut State,
-    time: LogTime,
-    actor: Arc<str>,
-    mut plan: Plan,
-) -> Result<Request, Rejection> {
+fn request(state: &mut State, time: LogTime, actor: Arc<str>, mut plan: Plan) -> Result<Request, Rejection> {
     check_served(state.version())?;
     let blank = blank();
     for template in &mut plan.templates {

@@ -4,8 +4,7 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::order::{Step, Steps};
 use crate::automation::{AssignmentRule, Named};
-use crate::command::{
-    Action, Assignment, Batch, MAX_BATCH, Plan, PlannedQuota, PlannedScope, SetPrice, };
+use crate::command::{Action, Assignment, Batch, MAX_BATCH, Plan, PlannedQuota, PlannedScope, SetPrice};
 use crate::{Command, Labels, Name, Path, QuotaName};
 
 /// Upper bounds on encoded sizes, without the texts: of a policy, and of anything else.

@@ -69,7 +69,9 @@ impl Replay {
             }
             Body::PriceSet { step, names, .. } => self.set_price(names, None, *step),
             Body::PriceListed(listed) => self.set_price(&listed.names, Some(&listed.labels), listed.step),
-            _ if matches!(command.action, Action::Reclaim(_)) => self.fork.decide(command.clone()).ok().map(drop),
+            _ if matches!(command.action, Action::Reclaim(_)) => {
+                self.fork.decide(command.clone()).ok().map(drop)
+            }
             Body::Credit(it) => self.fork.force_credit(command, it.terms.kind).then_some(()),
             Body::Invoice(_) => self.force(command),
             Body::Increase(it) => self.change_increase(command, it.increase.id),
@@ -174,8 +176,7 @@ impl Replay {
                 }));
             }
             Body::ScopeDeleted { path, .. } => {
-                return self
-                    .act(Action::DeleteScope(DeleteScope { path: path.clone(), recursive: true }));
+                return self.act(Action::DeleteScope(DeleteScope { path: path.clone(), recursive: true }));
             }
             _ => return Some(()),
         };
@@ -186,9 +187,9 @@ impl Replay {
     fn change_catalogue(&mut self, command: &Command, body: &Body) -> Option<()> {
         let action = match body {
             Body::ResourceRegistered { resource, .. } => Action::RegisterResource(resource.clone()),
-            Body::ResourceUpdated(raised) => Action::UpdateResource(
-                UpdateResource::new(raised.name.clone(), raised.decimals.into()).ok()?,
-            ),
+            Body::ResourceUpdated(raised) => {
+                Action::UpdateResource(UpdateResource::new(raised.name.clone(), raised.decimals.into()).ok()?)
+            }
             Body::ResourceDeleted { .. }
             | Body::ClusterUpgraded { .. }
             | Body::ClusterSettingsUpdated { .. } => command.action.clone(),

@@ -165,7 +165,8 @@ impl Replay {
 
     /// The fork's hold, if a request left the recorded one to its meterer. The fork has no principals to tell that.
     fn kept_for_meterer(&self, event: &Event) -> Option<(u64, Unsettled)> {
-        let recorded = event.hold()
+        let recorded = event
+            .hold()
             .or(event.details.actual_of)
             .filter(|id| self.actual.holds.unsettled.get(*id).is_some());
         let (id, fork) = (self.id_in_fork(recorded?)?, &self.fork.state);

@@ -4,14 +4,11 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::fork::Fork;
 use crate::automation::{AssignmentRule, Named};
-use crate::command::{
-    Action, AutomationChange, Plan, NewPolicy, PlannedScope, PutTemplate, TemplateQuota,
-};
+use crate::command::{Action, AutomationChange, NewPolicy, Plan, PlannedScope, PutTemplate, TemplateQuota};
 use crate::decide::quota::policy::resolve;
 use crate::tree::{Planned, Template};
 use crate::{
-    Body, Malformed, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State, as_said,
-    malformed,
+    Body, Malformed, Name, Path, Policy, Rejection, ResourceId, Scope, ScopeId, State, as_said, malformed,
 };
 
 /// The plan of a replay.
@@ -53,7 +50,8 @@ impl Overlay {
             overlay.rules.entry(named.scope.clone()).or_default().insert(named.name.clone(), rule.clone());
         }
         let of_scopes = plan.scopes.iter().filter_map(|scope| scope.template.as_ref());
-        let names: BTreeSet<&Name> = of_scopes.chain(plan.rules.iter().map(|(_, rule)| &rule.template)).collect();
+        let names: BTreeSet<&Name> =
+            of_scopes.chain(plan.rules.iter().map(|(_, rule)| &rule.template)).collect();
         for name in names {
             if !overlay.has_template(name) && present.template(name).is_none() {
                 return Err(Rejection::UnknownTemplate(name.clone()));

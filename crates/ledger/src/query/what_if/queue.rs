@@ -124,7 +124,9 @@ impl Replay {
         let state = &self.fork.state;
         let needs_no_hold = match settlement {
             Settlement::Release(lines) => lines.is_empty() && state.waiter(id).is_some(),
-            Settlement::Update(change) => !matches!(change, HoldChange::RunTime(_)) && state.waiter(id).is_some(),
+            Settlement::Update(change) => {
+                !matches!(change, HoldChange::RunTime(_)) && state.waiter(id).is_some()
+            }
             Settlement::Actual(_) => state.holds.unsettled.get(id).is_some(),
             _ => false,
         };

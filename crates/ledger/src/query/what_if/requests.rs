@@ -123,8 +123,9 @@ impl Replay {
         if let Granted::Waiting { hold, .. } = grant.what {
             self.begin_wait(hold, request, event);
         } else {
-            let making =
-                commands.iter().filter(|command| matches!(command.action.verb(), "Reserve" | "CreateBooking"));
+            let making = commands
+                .iter()
+                .filter(|command| matches!(command.action.verb(), "Reserve" | "CreateBooking"));
             self.report.assumed_holds += making.count() as u64;
             self.report.add(Shift::Admitted, &request.actor, event.revision, lines, Some(rejection));
         }
@@ -132,9 +133,9 @@ impl Replay {
 
     fn decide(&mut self, request: &Request, commands: &[Command]) -> Verdict {
         if is_batch(request) {
-            return self
-                .fork
-                .decide(Action::Batch(Batch::new(commands.to_vec()).expect("they come from a batch")).into());
+            return self.fork.decide(
+                Action::Batch(Batch::new(commands.to_vec()).expect("they come from a batch")).into(),
+            );
         }
         self.auto_create(&commands[0]);
         self.fork.decide(commands[0].clone())
@@ -235,11 +236,7 @@ impl Replay {
 pub(super) fn is_use(command: &Command) -> bool {
     matches!(
         command.action.subject(),
-        Subject::Lines(_)
-            | Subject::Amounts(_)
-            | Subject::Hold(_)
-            | Subject::HoldKey
-            | Subject::Booking(_)
+        Subject::Lines(_) | Subject::Amounts(_) | Subject::Hold(_) | Subject::HoldKey | Subject::Booking(_)
     )
 }
 

@@ -1,9 +1,9 @@
 //! Keeps the ledger's record of the archive, and checks the archive against it.
 
 use quorate_engine::archive::{ArchiveError, Listing};
+use quorate_ledger::Revision;
 use quorate_ledger::command::{Action, AuditedOperation, OperationKind};
 use quorate_ledger::state::Archived;
-use quorate_ledger::{Revision};
 
 use super::Archiver;
 

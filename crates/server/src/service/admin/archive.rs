@@ -4,8 +4,8 @@ use std::sync::Arc;
 
 use futures_util::{Stream, StreamExt as _, stream};
 use quorate_base::panics::Isolated;
+use quorate_ledger::RequestId;
 use quorate_ledger::command::{Action, AuditedOperation, OperationKind};
-use quorate_ledger::{RequestId};
 use quorate_proto::v1;
 
 use crate::service::write::prepare::{Door, identified};

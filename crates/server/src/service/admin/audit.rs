@@ -4,8 +4,8 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_codec::batch::Prepared;
+use quorate_ledger::RequestId;
 use quorate_ledger::command::{Action, AuditedOperation};
-use quorate_ledger::{RequestId};
 use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;
 

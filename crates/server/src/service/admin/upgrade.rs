@@ -15,7 +15,6 @@ use crate::service::{Caller, Command as _, DEFAULT_TIMEOUT, Failure, Service};
 const ROUNDS: u8 = 3;
 
 impl Service {
-
     pub(in crate::service) async fn initialize(
         &self,
         caller: &Caller,
@@ -46,12 +45,12 @@ impl Service {
         let nodes = self.node.status(false).await.nodes;
         let version =
             wanted.unwrap_or_else(|| nodes.iter().filter_map(max_version).fold(NEWEST, Version::min));
-            let raised = async {
-                let times = self.leader_times(caller).await?;
-                check_members(&nodes, version)?;
-                self.raise(caller, UpgradeCluster::to(version)?.of_new_ledger(), times, 0).await
-            };
-            raised.await.map_err(|failure| {
+        let raised = async {
+            let times = self.leader_times(caller).await?;
+            check_members(&nodes, version)?;
+            self.raise(caller, UpgradeCluster::to(version)?.of_new_ledger(), times, 0).await
+        };
+        raised.await.map_err(|failure| {
                 let problem = format!(
                     "the cluster is formed, but may still be at version {OLDEST} ({}); run: quorate cluster upgrade; \
                      for the 9 decimals of a new ledger then: quorate resource update",
@@ -141,7 +140,9 @@ fn supported(field: &str, version: u32) -> Result<Option<Version>, Malformed> {
     match version {
         0 => Ok(None),
         OLDEST_SERVED..=NEWEST => Ok(Some(version)),
-        _ => Err(Malformed::new(field, format!("is {version}; this node serves {OLDEST_SERVED} to {NEWEST}"))),
+        _ => {
+            Err(Malformed::new(field, format!("is {version}; this node serves {OLDEST_SERVED} to {NEWEST}")))
+        }
     }
 }
 
@@ -182,8 +183,11 @@ mod tests {
             max_cluster_version,
             ..Default::default()
         };
-        let nodes =
-            [node(1, v1::Role::Leader, 17), node(2, v1::Role::Learner, 16), node(3, v1::Role::Unreachable, 0)];
+        let nodes = [
+            node(1, v1::Role::Leader, 17),
+            node(2, v1::Role::Learner, 16),
+            node(3, v1::Role::Unreachable, 0),
+        ];
         assert_eq!(check_members(&nodes[..1], 17), Ok(()));
         assert_eq!(check_members(&nodes[..2], 16), Ok(()));
         let problem = check_members(&nodes, 17).expect_err("two are in the way").problem;

@@ -82,7 +82,8 @@ mod tests {
                 labels: Labels::default(),
                 schema: None,
                 child_policy: None,
-            }).into();
+            })
+            .into();
             let request = Request {
                 id: id.expect("a UUIDv7"),
                 fingerprint: [0; 16],

@@ -12,8 +12,8 @@ use quorate_ledger::{Malformed, Path, State};
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
-use crate::service::call::normalize::text;
 use crate::service::call::normalize::amounts::{self, Units};
+use crate::service::call::normalize::text;
 use crate::service::read::explain::Asking;
 use crate::service::read::quota::available::available;
 use crate::service::read::quota::rates::quotas_on;

@@ -58,8 +58,7 @@ impl QueueCounters {
                 | QueueChange::Acknowledged
                 | QueueChange::Overdue => {}
             }
-        } else if let Some((queued_at, _)) = event.details.queued
-        {
+        } else if let Some((queued_at, _)) = event.details.queued {
             self.waits.observe(seconds_between(queued_at, event.time));
         }
     }

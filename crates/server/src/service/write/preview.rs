@@ -36,7 +36,8 @@ impl Service {
         if self.node.cluster_version() < OLDEST_SERVED {
             Box::pin(self.node.linearize(caller.deadline)).await?;
             let state = self.node.state();
-            check_served(state.version()).map_err(|rejection| Failure::not_found(rejection, state.revision()))?;
+            check_served(state.version())
+                .map_err(|rejection| Failure::not_found(rejection, state.revision()))?;
         }
         let lookup = Box::pin(self.attach_receipts(&mut command, caller.deadline)).await;
         let (actor, reason) = (Arc::clone(&caller.actor), Arc::clone(&caller.reason));

@@ -1,8 +1,8 @@
 //! The second step of a write: gives commands their ids and receipts, and has the node decide them.
 
 use quorate_codec::batch::Prepared;
-use quorate_ledger::value::version::OLDEST_SERVED;
 use quorate_ledger::Outcome;
+use quorate_ledger::value::version::OLDEST_SERVED;
 use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;
 
@@ -63,7 +63,10 @@ impl Service {
         if self.node.cluster_version() < OLDEST_SERVED
             && let Err(error) = Box::pin(self.node.linearize(deadline)).await
         {
-            return vec![Err(Error::new(ErrorKind::Untried, format!("it was not tried: {error}"))); requests.len()];
+            return vec![
+                Err(Error::new(ErrorKind::Untried, format!("it was not tried: {error}")));
+                requests.len()
+            ];
         }
         let mut lookups = Vec::new();
         for (position, prepared) in requests.iter_mut().enumerate() {

@@ -19,9 +19,9 @@ use quorate_proto::v1;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{timeout, timeout_at};
 
-use crate::service::call::normalize::text;
 use crate::service::access::Need;
 use crate::service::call::normalize::amounts::{self, Units};
+use crate::service::call::normalize::text;
 use crate::service::call::size;
 use crate::service::{Caller, Failure, Service};
 
@@ -140,10 +140,9 @@ impl Service {
                     caller.sight.events(&mut changes);
                     events(revision, changes)
                 }
-                false => parts(
-                    revision,
-                    rollout::parts(state, time, actor, plan, part_bytes).map_err(rejected)?,
-                ),
+                false => {
+                    parts(revision, rollout::parts(state, time, actor, plan, part_bytes).map_err(rejected)?)
+                }
             })
         })
     }

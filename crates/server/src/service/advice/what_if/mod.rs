@@ -15,8 +15,8 @@ use quorate_proto::v1;
 use tokio::task::yield_now;
 use tokio::time::{Instant, timeout_at};
 
-use crate::service::call::normalize::text;
 use crate::service::call::normalize::amounts::{self, Units};
+use crate::service::call::normalize::text;
 use crate::service::{Caller, Failure, Service};
 
 const MAX_EVENTS: u32 = 10_000_000;

@@ -4,8 +4,8 @@ use std::borrow::Cow;
 use std::fmt;
 
 use quorate_codec::command::Message;
-use quorate_ledger::value::check_printable;
 use quorate_ledger::Malformed;
+use quorate_ledger::value::check_printable;
 use unicode_normalization::{UnicodeNormalization as _, is_nfc};
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]

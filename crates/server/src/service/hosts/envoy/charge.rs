@@ -85,11 +85,18 @@ pub(super) fn command(charges: &[&Charge]) -> Result<Command, Malformed> {
     let mut commands = Vec::with_capacity(groups.len());
     for (action, lines) in groups {
         commands.push(match action {
-            Action::Refund => Command::from(command::Action::Refund(Refund::new(lines, Tags::default(), None)?)),
-            _ => command::Action::Consume(Consume::new(lines, Tags::default(), action == Action::Force)?).into(),
+            Action::Refund => {
+                Command::from(command::Action::Refund(Refund::new(lines, Tags::default(), None)?))
+            }
+            _ => command::Action::Consume(Consume::new(lines, Tags::default(), action == Action::Force)?)
+                .into(),
         });
     }
-    if commands.len() == 1 { Ok(commands.remove(0)) } else { Ok(command::Action::Batch(Batch::new(commands)?).into()) }
+    if commands.len() == 1 {
+        Ok(commands.remove(0))
+    } else {
+        Ok(command::Action::Batch(Batch::new(commands)?).into())
+    }
 }
 
 /// The reason why a request is answered with OVER_LIMIT.

@@ -42,7 +42,8 @@ impl Service {
                     let Ok(Some(idle)) = isolate("the search for idle scopes", next) else { break };
                     // The next pass retries a deletion that fails.
                     join_all(
-                        idle.into_iter().map(|path| self.node.decide_own(Action::DeleteIdleScope(path).into())),
+                        idle.into_iter()
+                            .map(|path| self.node.decide_own(Action::DeleteIdleScope(path).into())),
                     )
                     .await;
                     sleep(PAUSE).await;

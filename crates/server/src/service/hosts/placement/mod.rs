@@ -61,7 +61,9 @@ impl Service {
         if has_suffixes {
             Units::atomic().convert(&self.node.state(), &mut message)?;
         }
-        let Action::Reserve(first) = command::decode(message)?.action else { unreachable!("it is a reservation") };
+        let Action::Reserve(first) = command::decode(message)?.action else {
+            unreachable!("it is a reservation")
+        };
         let mut reservations = Vec::with_capacity(paths.len());
         for path in &paths {
             reservations.push(varied(&first, &|line| line.scope = path.clone())?);
@@ -83,7 +85,6 @@ impl Service {
             each.map(|(scope, finding)| candidate(scope, &request.lines, finding, revision)).collect();
         Ok(v1::CheckPlacementResponse { candidates, revision })
     }
-
 }
 
 fn check_shape(request: &v1::CheckPlacementRequest) -> Result<(), Malformed> {

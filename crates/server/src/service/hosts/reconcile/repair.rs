@@ -26,7 +26,6 @@ const CHUNK: usize = 256;
 /// The greatest N of `KEY#rN`.
 const MAX_SUFFIX: u32 = 2_000;
 
-
 /// The remaining commands for one key.
 struct Repair {
     /// Of its drift in the chunk.

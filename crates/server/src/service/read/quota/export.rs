@@ -2,9 +2,10 @@
 
 use quorate_codec::plan;
 use quorate_ledger::automation::Named;
-use quorate_ledger::command::{MAX_BATCH, Plan, };
+use quorate_ledger::command::{MAX_BATCH, Plan};
 use quorate_ledger::query::{
-    global_prices, is_at_most, omit_rule_quotas, omit_template_quotas, planned_scope, planned_template, supplement,
+    global_prices, is_at_most, omit_rule_quotas, omit_template_quotas, planned_scope, planned_template,
+    supplement,
 };
 use quorate_ledger::{LogTime, Malformed, Scope, ScopeId, State};
 use quorate_proto::v1;
@@ -220,9 +221,8 @@ impl Page {
                 cursor.scope = last_below(state, scope).path.to_string();
                 scopes = page::scopes(state, within, &cursor.scope)?;
             }
-            one.rules.extend(
-                state.rules_at(scope.id).map(|rule| (Named::of(state, rule), rule.value.clone())),
-            );
+            one.rules
+                .extend(state.rules_at(scope.id).map(|rule| (Named::of(state, rule), rule.value.clone())));
             // The manager of a subtree may not set prices, and must be able to apply its export.
             one.prices.retain(|_| within.is_empty());
             if !self.add_priced(one, &mut cursor.prices) {
