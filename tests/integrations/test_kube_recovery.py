@@ -44,6 +44,17 @@ def test_a_restore_stops_no_pod_and_a_release_does(pool, live_kube, node, tmp_pa
     becomes(lambda: stopped & {pod["metadata"]["uid"] for pod in job.pods()}, set())
 
 
+def test_a_restored_waiter_shows_the_epoch_that_its_conditional_release_needs(node, tmp_path):
+    pool = Pool(node)
+    node.run("reserve", f"pool/vision:{GPUS}=8", "--preemptible")
+    node.run("reserve", f"pool/vision:{GPUS}=8", "--preemptible", "--wait=1h", "--no-block")
+    node.run("backup", "create", "-o", tmp_path / "backup")
+    node.restore(tmp_path / "backup")
+    hold, waiter = pool.holds()
+    assert waiter["state"] == "HOLD_STATE_WAITING"
+    assert waiter["epoch_id"] == hold["epoch_id"] != 0
+
+
 @pytest.mark.parametrize("flavor", ["job", "pods"])
 def test_a_preempted_pod_on_a_lost_node_passes_its_room_on(pool, live_kube, node, flavor):
     vision, speech = live_kube.namespace("pool/vision"), live_kube.namespace("pool/speech")

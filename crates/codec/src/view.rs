@@ -265,6 +265,7 @@ pub fn waiter(state: &State, waiter: &Waiter) -> v1::Hold {
         unacknowledged: waiter.terms.acknowledge_within_ms.is_some(),
         created_at_ms: waiter.queued_at,
         revision: waiter.revision,
+        epoch_id: state.fencing_epoch().unwrap_or(0),
         actor: waiter.origin().actor.to_string(),
         job,
         consumer,
