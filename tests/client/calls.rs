@@ -259,11 +259,13 @@ async fn an_answer_that_does_not_say_what_became_of_a_command_leaves_it_unknown(
 
 #[tokio::test]
 async fn the_actor_goes_with_every_call() {
-    let node = Node::start(vec![no_leader()]).await;
-    let options = ClientOptions { actor: Some("alice".into()), ..Default::default() };
-    client(&[&node], options).reserve(new_request_id(), asked()).await.expect("granted");
-    let actors: Vec<_> = node.seen().into_iter().map(|seen| seen.actor).collect();
-    assert_eq!(actors, [Some("alice".to_owned()), Some("alice".to_owned())]);
+    for actor in ["alice", "Zdeněk"] {
+        let node = Node::start(vec![no_leader()]).await;
+        let options = ClientOptions { actor: Some(actor.into()), ..Default::default() };
+        client(&[&node], options).reserve(new_request_id(), asked()).await.expect("granted");
+        let actors: Vec<_> = node.seen().into_iter().map(|seen| seen.actor).collect();
+        assert_eq!(actors, [Some(actor.to_owned()), Some(actor.to_owned())]);
+    }
 }
 
 fn release() -> BatchCommand {

@@ -4,4 +4,5 @@ mod calls;
 mod holds;
 mod node;
 mod program;
+mod versions;
 mod watches;

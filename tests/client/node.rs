@@ -2,17 +2,18 @@
 
 use std::collections::VecDeque;
 use std::future::Future;
-use std::pin::Pin;
+use std::sync::atomic::{AtomicUsize, Ordering};
 use std::sync::{Arc, Mutex};
+use tonic::codegen::BoxStream;
 
-use futures_util::{Stream, StreamExt};
+use futures_util::StreamExt;
 use prost::Message;
 use quorate::client::v1::cluster_server::{Cluster, ClusterServer};
 use quorate::client::v1::events_server::{Events, EventsServer};
 use quorate::client::v1::ledger_server::{Ledger, LedgerServer};
 use quorate::client::v1::rejection::{Denied, Reason};
 use quorate::client::v1::*;
-use quorate::client::{Client, ClientOptions, request_id_of};
+use quorate::client::{Client, ClientOptions, new_request_id, request_id_of, request_time_ms};
 use tokio::net::TcpListener;
 use tokio_stream::wrappers::TcpListenerStream;
 use tonic::{Code, Request, Response, Status, Streaming};
@@ -48,6 +49,8 @@ pub struct Node {
     seen: Arc<Mutex<Vec<Seen>>>,
     watches: Arc<Mutex<VecDeque<Said>>>,
     watches_asked: Arc<Mutex<Vec<WatchRequest>>>,
+    version: Arc<Mutex<Result<u32, Status>>>,
+    times_asked: Arc<AtomicUsize>,
 }
 
 /// What is said in one watch, and how it ends.
@@ -68,6 +71,8 @@ impl Node {
             seen: Arc::default(),
             watches: Arc::default(),
             watches_asked: Arc::default(),
+            version: Arc::new(Mutex::new(Ok(16))),
+            times_asked: Arc::default(),
         };
         let server = tonic::transport::Server::builder()
             .add_service(LedgerServer::new(node.clone()))
@@ -96,6 +101,16 @@ impl Node {
         std::mem::take(&mut *self.seen.lock().expect("not poisoned"))
     }
 
+    /// Sets the answer to `GetTime`: a cluster version, or a failure.
+    pub fn report_version(&self, version: Result<u32, Status>) {
+        *self.version.lock().expect("not poisoned") = version;
+    }
+
+    /// How often `GetTime` was called.
+    pub fn times_asked(&self) -> usize {
+        self.times_asked.load(Ordering::Relaxed)
+    }
+
     /// Skips the rest of the script.
     pub fn recover(&self) {
         self.script.lock().expect("not poisoned").clear();
@@ -113,9 +128,21 @@ impl Node {
 
 #[tonic::async_trait]
 impl Cluster for Node {
-    /// A client concludes that the cluster has permissions, and so keys.
-    async fn status(&self, _: Request<StatusRequest>) -> Result<Response<StatusResponse>, Status> {
-        Err(Status::permission_denied("not in this script"))
+    async fn get_time(&self, _: Request<GetTimeRequest>) -> Result<Response<GetTimeResponse>, Status> {
+        self.times_asked.fetch_add(1, Ordering::Relaxed);
+        let cluster_version = self.version.lock().expect("not poisoned").clone()?;
+        let now = request_time_ms(new_request_id());
+        let time =
+            GetTimeResponse { request_time_ms: now, time_of_day_ms: now, log_time_ms: now, cluster_version };
+        Ok(Response::new(time))
+    }
+
+    async fn upgrade_cluster(
+        &self,
+        request: Request<UpgradeClusterRequest>,
+    ) -> Result<Response<UpgradeClusterResponse>, Status> {
+        self.report_version(Ok(request.into_inner().version));
+        Ok(Response::new(UpgradeClusterResponse::default()))
     }
 }
 
@@ -127,7 +154,10 @@ impl Ledger for Node {
         self.seen.lock().expect("not poisoned").push(Seen {
             method: "reserve",
             request_id: request.get_ref().request_id.clone(),
-            actor: text("quorate-actor"),
+            actor: text("quorate-actor").or_else(|| {
+                let bytes = request.metadata().get_bin("quorate-actor-bin")?.to_bytes().ok()?;
+                String::from_utf8(bytes.to_vec()).ok()
+            }),
             has_deadline: text("grpc-timeout").is_some(),
         });
         let act = self.script.lock().expect("not poisoned").pop_front().unwrap_or(Act::Grant);
@@ -178,13 +208,11 @@ impl Ledger for Node {
         }
     }
 
-    type SubmitStream = Pin<Box<dyn Stream<Item = Result<BatchResult, Status>> + Send>>;
-
     /// Answers one command and breaks off.
     async fn submit(
         &self,
         request: Request<Streaming<BatchCommand>>,
-    ) -> Result<Response<Self::SubmitStream>, Status> {
+    ) -> Result<Response<BoxStream<BatchResult>>, Status> {
         let mut commands = request.into_inner();
         let results = one_and_cut(async move {
             let first = commands.message().await?.ok_or_else(|| Status::invalid_argument("no command"))?;
@@ -204,20 +232,12 @@ impl Ledger for Node {
     async fn release(&self, request: Request<ReleaseRequest>) -> Result<Response<ReleaseResponse>, Status> {
         self.settle("release", request.into_inner().request_id)
     }
-
-    async fn renew(&self, _: Request<RenewRequest>) -> Result<Response<RenewResponse>, Status> {
-        Err(Status::unimplemented("not in this script"))
-    }
-
-    async fn resize(&self, _: Request<ResizeRequest>) -> Result<Response<ResizeResponse>, Status> {
-        Err(Status::unimplemented("not in this script"))
-    }
 }
 
 /// A stream of one result, and then of a connection that is cut.
 fn one_and_cut(
     first: impl Future<Output = Result<BatchResult, Status>> + Send + 'static,
-) -> Pin<Box<dyn Stream<Item = Result<BatchResult, Status>> + Send>> {
+) -> BoxStream<BatchResult> {
     let cut = futures_util::future::ready(Err(Status::unavailable("going down")));
     Box::pin(futures_util::stream::once(first).chain(futures_util::stream::once(cut)))
 }
@@ -255,35 +275,11 @@ impl Events for Node {
         }))
     }
 
-    async fn get_checkpoint(
-        &self,
-        _: Request<GetCheckpointRequest>,
-    ) -> Result<Response<GetCheckpointResponse>, Status> {
-        Err(Status::unimplemented("no tree"))
-    }
-
-    async fn get_proof(&self, _: Request<GetProofRequest>) -> Result<Response<GetProofResponse>, Status> {
-        Err(Status::unimplemented("no tree"))
-    }
-
-    async fn export_events(
-        &self,
-        _: Request<ExportEventsRequest>,
-    ) -> Result<Response<ExportEventsResponse>, Status> {
-        Err(Status::unimplemented("no store"))
-    }
-
-    async fn compact_events(
-        &self,
-        _: Request<CompactEventsRequest>,
-    ) -> Result<Response<CompactEventsResponse>, Status> {
-        Err(Status::unimplemented("no store"))
-    }
-
-    type WatchStream = Pin<Box<dyn Stream<Item = Result<WatchResponse, Status>> + Send>>;
-
     /// Says what the script has for the next watch, and then cuts it off or is silent.
-    async fn watch(&self, request: Request<WatchRequest>) -> Result<Response<Self::WatchStream>, Status> {
+    async fn watch(
+        &self,
+        request: Request<WatchRequest>,
+    ) -> Result<Response<BoxStream<WatchResponse>>, Status> {
         self.watches_asked.lock().expect("not poisoned").push(request.into_inner());
         let Some((messages, end)) = self.watches.lock().expect("not poisoned").pop_front() else {
             return Err(Status::unavailable("nothing left to say"));

@@ -5,8 +5,8 @@ use std::path::{Path, PathBuf};
 use std::time::Duration;
 
 use futures_util::FutureExt as _;
-use quorate::client::tell::is_denial;
 use quorate::client::{Client, ClientError, ClientOptions, Limiter, LimiterOptions, v1};
+use quorate_describe::is_denial;
 
 use crate::command_line::Shell;
 use crate::forwarder::Forwarder;

@@ -7,7 +7,6 @@ use std::sync::Mutex;
 use std::time::Duration;
 
 use tokio::time::Instant;
-use tonic::Code;
 use uuid::Uuid;
 
 use super::identity::{new_request_id, request_id_at};
@@ -60,34 +59,26 @@ impl Client {
     {
         let mut id = self.inner.time.request_id().unwrap_or_else(new_request_id);
         for _ in 1..IDS {
-            let refusal = match send(id).await {
-                Err(error) if refuses_time_of_id(&error) => error,
+            match send(id).await {
+                Err(error) if refuses_time_of_id(&error) => id = self.ask_for_request_id().await?,
                 result => return result,
-            };
-            id = self.ask_for_request_id().await?.ok_or(refusal)?;
+            }
         }
         send(id).await
     }
 
-    /// A new request id with the time of the cluster, which is asked for it at most once a minute. Nodes of a release
-    /// that does not tell the time leave it to the clock of this machine.
+    /// A new request id with the time of the cluster, which is asked for it at most once a minute.
     pub async fn new_request_id(&self) -> Result<Uuid, ClientError> {
         match self.inner.time.request_id() {
             Some(id) => Ok(id),
-            None => Ok(self.ask_for_request_id().await?.unwrap_or_else(new_request_id)),
+            None => self.ask_for_request_id().await,
         }
     }
 
-    /// `None` when the node asked runs an older release.
-    async fn ask_for_request_id(&self) -> Result<Option<Uuid>, ClientError> {
-        match self.get_time(v1::GetTimeRequest {}).await {
-            Ok(time) => {
-                self.inner.time.note(time);
-                Ok(Some(request_id_at(time.request_time_ms)))
-            }
-            Err(ClientError::Rejected { status, .. }) if status.code() == Code::Unimplemented => Ok(None),
-            Err(error) => Err(error),
-        }
+    async fn ask_for_request_id(&self) -> Result<Uuid, ClientError> {
+        let time = self.get_time(v1::GetTimeRequest {}).await?;
+        self.inner.time.note(time);
+        Ok(request_id_at(time.request_time_ms))
     }
 }
 

@@ -190,7 +190,7 @@ fn interrupted(status: &Status) -> Status {
     if is_refusal(status) { Status::unavailable(status.message()) } else { status.clone() }
 }
 
-/// From an older release, a node with a small message limit, or a proxy with a list of methods.
+/// From a node with a small message limit, or a proxy with a list of methods.
 fn is_refusal(status: &Status) -> bool {
     matches!(status.code(), Code::Unimplemented | Code::InvalidArgument | Code::PermissionDenied)
 }

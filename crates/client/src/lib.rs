@@ -32,9 +32,9 @@ mod read;
 mod retry;
 #[cfg_attr(not(feature = "tls"), path = "no_tls.rs")]
 mod tls;
+mod version;
 mod window;
 
-use std::sync::atomic::AtomicU32;
 use std::sync::{Arc, Mutex, Once};
 use std::time::Duration;
 
@@ -57,15 +57,8 @@ pub use self::methods::{Backup, Rollout, Submission, Watcher};
 use self::nodes::Nodes;
 pub use self::read::Read;
 use self::retry::Jitter;
+use self::version::ClusterVersion;
 use self::window::Window;
-
-/// What a rejection says, in words.
-pub mod tell {
-    pub use quorate_describe::{
-        blocking_text, denial_headline, distance, hold_state, is_denial, label, lock_text, over_text,
-        reasons, reasons_at, rule_text, sentence, span_text, utc,
-    };
-}
 
 /// The most that one reply may weigh.
 pub const DECODE_LIMIT_BYTES: usize = 16 * 1024 * 1024;
@@ -130,8 +123,7 @@ struct Inner {
     window: Window,
     coalescer: Arc<coalesce::Coalescer>,
     time: ClusterTime,
-    /// The highest cluster version seen.
-    cluster_version: AtomicU32,
+    version: ClusterVersion,
     /// Each background task of a [`ScopedHold`] has a receiver.
     background: tokio::sync::watch::Sender<()>,
 }
@@ -200,7 +192,7 @@ impl Client {
             window: Window::new(try_timeout),
             coalescer: Arc::default(),
             time: ClusterTime::default(),
-            cluster_version: AtomicU32::new(0),
+            version: ClusterVersion::default(),
             background: tokio::sync::watch::Sender::new(()),
         });
         Ok(Self {

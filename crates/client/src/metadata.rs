@@ -5,13 +5,11 @@ use tonic::metadata::{Ascii, Binary, MetadataMap, MetadataValue};
 
 use super::ClientError;
 
-/// A text under its two keys.
+/// A text under its key. A plain metadata value can only be ASCII.
 #[derive(Debug)]
-pub(super) struct Header {
-    keys: (&'static str, &'static str),
-    /// Percent-encoded beyond ASCII: a node of a release without the binary key records this.
-    plain: MetadataValue<Ascii>,
-    binary: Option<MetadataValue<Binary>>,
+pub(super) enum Header {
+    Plain(&'static str, MetadataValue<Ascii>),
+    Binary(&'static str, MetadataValue<Binary>),
 }
 
 impl Header {
@@ -25,20 +23,17 @@ impl Header {
             let problem = format!("it has {bad:?}: use printable characters only");
             return Err(ClientError::Invalid { what: what.to_owned(), text: text.to_owned(), problem });
         }
-        let encode =
-            |byte: u8| if byte.is_ascii() { char::from(byte).to_string() } else { format!("%{byte:02X}") };
-        let plain = text.bytes().map(encode).collect::<String>().try_into().expect("it is printable ASCII");
-        Ok(Self {
-            keys,
-            plain,
-            binary: (!text.is_ascii()).then(|| MetadataValue::from_bytes(text.as_bytes())),
+        Ok(if text.is_ascii() {
+            Self::Plain(keys.0, text.try_into().expect("it is printable ASCII"))
+        } else {
+            Self::Binary(keys.1, MetadataValue::from_bytes(text.as_bytes()))
         })
     }
 
     pub(super) fn insert_into(&self, metadata: &mut MetadataMap) {
-        metadata.insert(self.keys.0, self.plain.clone());
-        if let Some(binary) = &self.binary {
-            metadata.insert_bin(self.keys.1, binary.clone());
+        match self {
+            Self::Plain(key, value) => drop(metadata.insert(*key, value.clone())),
+            Self::Binary(key, value) => drop(metadata.insert_bin(*key, value.clone())),
         }
     }
 }

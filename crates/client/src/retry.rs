@@ -23,7 +23,7 @@ use uuid::Uuid;
 use super::coalesce::{self, Call};
 use super::error::Details;
 use super::window::Place;
-use super::{Client, ClientError, code_name};
+use super::{Client, ClientError, code_name, version};
 
 pub(super) const FIRST_PAUSE: Duration = Duration::from_millis(20);
 pub(super) const LONGEST_PAUSE: Duration = Duration::from_millis(500);
@@ -47,7 +47,7 @@ type Reply = Box<dyn Any + Send>;
 type Attempt<'a> = dyn Fn(Channel, Request<()>) -> BoxFuture<'static, Result<Reply, Status>> + Sync + 'a;
 
 /// A command whose tries may be coalesced with others.
-struct Coalescible<'a> {
+pub(super) struct Coalescible<'a> {
     method: &'static str,
     encode: &'a (dyn Fn() -> Vec<u8> + Sync),
     decode: fn(&[u8]) -> Result<Reply, DecodeError>,
@@ -92,7 +92,7 @@ impl Client {
         S: Fn(Channel, Request<Q>) -> F + Send + Sync,
         F: Future<Output = Result<Response<A>, Status>> + Send + 'static,
     {
-        self.call_with(repeat, &message, send, None).await
+        self.call_with(repeat, self.deadline(), &message, send, None).await
     }
 
     /// As [`Client::call`], for a command that has its request id.
@@ -109,12 +109,18 @@ impl Client {
             encode: &encode,
             decode: |bytes| Ok(Box::new(A::decode(bytes)?)),
         });
-        self.call_with(Repeat::Command(id), &message, send, coalescible.as_ref()).await
+        self.call_with(Repeat::Command(id), self.deadline(), &message, send, coalescible.as_ref()).await
     }
 
-    async fn call_with<Q, A, S, F>(
+    /// The deadline of a call that begins now.
+    pub(super) fn deadline(&self) -> Instant {
+        Instant::now() + self.inner.timeout
+    }
+
+    pub(super) async fn call_with<Q, A, S, F>(
         &self,
         repeat: Repeat,
+        deadline: Instant,
         message: &Q,
         send: S,
         coalescible: Option<&Coalescible<'_>>,
@@ -129,21 +135,28 @@ impl Client {
             let sent = send(channel, request.map(|()| message.clone()));
             sent.map_ok(|reply| Box::new(reply.into_inner()) as Reply).boxed()
         };
-        Ok(*self.retry(repeat, &attempt, coalescible).await?.downcast().expect("it is the reply of this RPC"))
+        Ok(*self
+            .retry(repeat, deadline, &attempt, coalescible)
+            .await?
+            .downcast()
+            .expect("it is the reply of this RPC"))
     }
 
     /// Not generic, so that the loop is compiled once and not for each RPC.
     async fn retry(
         &self,
         repeat: Repeat,
+        deadline: Instant,
         attempt: &Attempt<'_>,
         coalescible: Option<&Coalescible<'_>>,
     ) -> Result<Reply, ClientError> {
         let inner = &*self.inner;
-        let deadline = Instant::now() + inner.timeout;
         let (mut pauses, mut maybe_sent, mut last) = (Pauses::default(), false, None);
         let words_of = |last: Option<String>, otherwise: &str| last.unwrap_or_else(|| otherwise.to_owned());
         let is_command = matches!(repeat, Repeat::Command(_));
+        if is_command {
+            self.require(version::COMMANDS, deadline).await?;
+        }
         let mut is_answered = false;
         self.forget_tries();
         loop {
@@ -332,7 +345,7 @@ impl Failure {
             | Code::Unknown
             | Code::Internal
             | Code::DataLoss => Self::Ambiguous,
-            // An older release does not know the call, and so has not carried it out.
+            // The node does not know the call, as in a rolling upgrade, and so has not carried it out.
             Code::Unimplemented => Self::Refused,
             _ if !details.are_told_by_quorate() => Self::Unclear,
             // Malformed for this node: another one may have taken it before.
@@ -460,6 +473,7 @@ mod tests {
         for seed in 0..32 {
             let options = ClientOptions { timeout, seed: Some(seed), ..Default::default() };
             let client = Client::new(&["127.0.0.1:1".to_owned()], options).expect("an address");
+            client.inner.version.note(version::COMMANDS.version);
             let begin = Instant::now();
             let node = |_, _| {
                 std::future::ready(match begin.elapsed() {

@@ -30,8 +30,6 @@ pub struct RelayService(pub Arc<Node>);
 
 #[tonic::async_trait]
 impl relay_server::Relay for RelayService {
-    type ForwardStream = Replies;
-
     async fn forward(&self, request: Request<peer::ForwardRequest>) -> Result<Response<Replies>, Status> {
         let deadline = deadline(&request, DEFAULT_TIMEOUT);
         let groups = request.into_inner().groups;

@@ -94,11 +94,6 @@ fn main() -> Result<(), Box<dyn Error>> {
         .extern_path(FIELD_MASK, "crate::FieldMask")
         // Sorted: equal messages have equal bytes, on every node.
         .btree_map(".")
-        // prost derives these only without repeated messages, and the first release had none there.
-        .type_attribute(".quorate.v1.NodeStatus", "#[derive(Eq, Hash)]")
-        .type_attribute(".quorate.v1.SetPriceRequest", "#[derive(Eq, Hash)]")
-        .type_attribute(".quorate.v1.Price", "#[derive(Eq, Hash)]")
-        .type_attribute(".quorate.v1.PlannedPrice", "#[derive(Eq, Hash)]")
         // Large and rare in what comes by the thousand.
         .boxed(".quorate.v1.BatchCommand.command.set_quota")
         .boxed(".quorate.v1.BatchCommand.command.put_rule")
@@ -123,7 +118,7 @@ fn main() -> Result<(), Box<dyn Error>> {
         .bytes(".quorate.v1.ExportEventsResponse.block")
         .bytes(".quorate.v1.BackupChunk.data")
         .compile_fds_with_config(descriptors, messages)?;
-    codegen::restore_stream_types(&out)
+    Ok(())
 }
 
 /// A message, and all messages and enums that it has fields of, and they in turn.

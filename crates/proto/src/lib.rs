@@ -2,6 +2,8 @@
 //!
 //! It uses no other crate of the workspace. Nearly all of it is generated, so start with the `.proto` files in the
 //! repository's `proto/`, and with `build/codegen` for the code that other crates take from here as macros.
+//!
+//! Programs use [`v1`]. The hidden items are public only for the other crates of the workspace.
 
 #![forbid(unsafe_code)]
 #![allow(clippy::all, clippy::pedantic)]
@@ -19,6 +21,8 @@ include!(concat!(env!("OUT_DIR"), "/macros.rs"));
 
 #[cfg(feature = "grpc")]
 mod codec;
+#[doc(hidden)]
+pub mod version;
 
 /// Names and field numbers of commands and events: see `build/codegen`.
 #[doc(hidden)]
@@ -29,15 +33,8 @@ pub mod tables {
 }
 
 #[cfg(feature = "grpc")]
-pub use self::codec::Codec;
-#[cfg(feature = "grpc")]
-pub use self::codec::Decoder;
-#[cfg(feature = "grpc")]
-pub use self::codec::Undecoded;
-#[cfg(feature = "grpc")]
-pub use self::codec::unreadable;
 #[doc(hidden)]
-pub use self::tables::SERVICES;
+pub use self::codec::{Codec, Decoder, Undecoded, unreadable};
 
 /// The most calls of one `MultiplexRequest`.
 #[doc(hidden)]
@@ -131,46 +128,8 @@ impl<'de> serde::Deserialize<'de> for FieldMask {
     }
 }
 
-/// A number in JSON: as it is, or as text, which those of 64 bits have to be. Kept for the released API.
-pub struct Number<T>(pub T);
-
-impl<'de, T> serde::Deserialize<'de> for Number<T>
-where
-    T: TryFrom<u64> + TryFrom<i64> + std::str::FromStr<Err: std::fmt::Display>,
-{
-    fn deserialize<D: serde::Deserializer<'de>>(deserializer: D) -> Result<Self, D::Error> {
-        deserializer.deserialize_any(NumberVisitor(std::marker::PhantomData))
-    }
-}
-
-struct NumberVisitor<T>(std::marker::PhantomData<T>);
-
-impl<T> serde::de::Visitor<'_> for NumberVisitor<T>
-where
-    T: TryFrom<u64> + TryFrom<i64> + std::str::FromStr<Err: std::fmt::Display>,
-{
-    type Value = Number<T>;
-
-    fn expecting(&self, f: &mut std::fmt::Formatter<'_>) -> std::fmt::Result {
-        f.write_str("a whole number, or one as text")
-    }
-
-    fn visit_u64<E: serde::de::Error>(self, number: u64) -> Result<Self::Value, E> {
-        let unexpected = serde::de::Unexpected::Unsigned(number);
-        T::try_from(number).map(Number).map_err(|_| E::invalid_value(unexpected, &self))
-    }
-
-    fn visit_i64<E: serde::de::Error>(self, number: i64) -> Result<Self::Value, E> {
-        let unexpected = serde::de::Unexpected::Signed(number);
-        T::try_from(number).map(Number).map_err(|_| E::invalid_value(unexpected, &self))
-    }
-
-    fn visit_str<E: serde::de::Error>(self, text: &str) -> Result<Self::Value, E> {
-        text.parse().map(Number).map_err(E::custom)
-    }
-}
-
 /// What a node keeps on disk.
+#[doc(hidden)]
 pub mod storage {
     pub mod v1 {
         include_package!("quorate.storage.v1");
@@ -178,6 +137,7 @@ pub mod storage {
 }
 
 /// Between nodes.
+#[doc(hidden)]
 pub mod peer {
     pub mod v1 {
         include_package!("quorate.peer.v1");

@@ -76,7 +76,7 @@ impl TimeArgs {
             ("count_denials", self.count_denials.is_some()),
             ("caps", !caps.is_empty()),
             ("label_caps", !label_caps.is_empty()),
-            // The ledger clears it with the rate: naming it would need cluster version 14.
+            // The ledger clears it with the rate.
             ("rate_refund", self.rate_refund.is_some()),
         ];
         fields.extend(said.iter().filter(|(_, said)| *said).map(|(name, _)| (*name).to_owned()));

@@ -32,10 +32,6 @@ pub(crate) fn advice(quota: &v1::QuotaStanding, has_waited: bool) -> String {
             "\n  to wait: add --wait DURATION to the reservation".to_owned()
         }
         v1::Remedy::Borrow => "\n  to borrow: add --preemptible to the reservation".to_owned(),
-        // An older node names no amount.
-        v1::Remedy::Ask if quota.asks.is_empty() => {
-            format!("\n  to ask: quorate increase ask SCOPE {} AMOUNT --reason TEXT", quota.resource)
-        }
         v1::Remedy::Ask => quota.asks.iter().enumerate().map(ask).collect(),
         _ => String::new(),
     };

@@ -68,17 +68,9 @@ impl Context<'_> {
         }
     }
 
-    /// `None` from an older release.
-    pub(crate) async fn cluster_time(&self) -> Result<Option<v1::GetTimeResponse>, Failure> {
-        match self.client.get_time(v1::GetTimeRequest {}).await {
-            Err(ClientError::Rejected { status, .. }) if status.code() != tonic::Code::Internal => Ok(None),
-            time => Ok(Some(time?)),
-        }
-    }
-
     /// While log time is ahead, "+2h" may be past already, and a change meant for later would be made at once.
     async fn check_now_is_unambiguous(&self) -> Result<(), Failure> {
-        let Some(time) = self.cluster_time().await? else { return Ok(()) };
+        let time = self.client.get_time(v1::GetTimeRequest {}).await?;
         match time.log_time_ms.saturating_sub(time.time_of_day_ms) {
             0..=SKEW_MS => Ok(()),
             ahead => Err(Failure::Usage(format!(

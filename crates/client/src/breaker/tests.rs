@@ -10,13 +10,14 @@ use tonic_types::{ErrorDetails, StatusExt as _};
 
 use super::*;
 use crate::retry::Repeat;
-use crate::{ClientOptions, new_request_id};
+use crate::{ClientOptions, new_request_id, version};
 
 const COOLDOWN: Duration = Duration::from_secs(60);
 
 /// Nothing connects to its address.
 fn breaker(mode: FailureMode, threshold: u32) -> CircuitBreaker {
     let client = Client::new(&["127.0.0.1:1".to_owned()], ClientOptions::default()).unwrap();
+    client.inner.version.note(version::COMMANDS.version);
     CircuitBreaker::new(&client.without_discovery(), mode).with_limits(threshold, COOLDOWN).unwrap()
 }
 

@@ -13,8 +13,6 @@ const TOLERANCE_MS: u64 = 10_000;
 /// So many refusals in a row end the search for good. A single one may be a token that was being replaced.
 const MAX_REFUSALS: u8 = 3;
 const MAX_PAUSE_MS: u64 = 300_000;
-/// From this cluster version on, a booking preempts a preemptible hold, and denies none of its renewals.
-const BOOKINGS_PREEMPT: u32 = 15;
 
 #[derive(Debug)]
 pub(super) struct Lookahead {
@@ -25,8 +23,7 @@ pub(super) struct Lookahead {
     /// The last result, in log time.
     known_ms: Option<u64>,
     refusals: u8,
-    is_preemptible: bool,
-    /// No booking can deny a renewal.
+    /// No booking can deny a renewal: the hold has its run time, or a booking would preempt it.
     is_needless: bool,
     /// The log times of the first and the last search that succeeded.
     searched_ms: Option<(u64, u64)>,
@@ -43,8 +40,7 @@ impl Lookahead {
             horizon_ms: HORIZON_MS,
             known_ms: None,
             refusals: 0,
-            is_preemptible: request.preemptible,
-            is_needless: request.run_ms.is_some(),
+            is_needless: request.run_ms.is_some() || request.preemptible,
             searched_ms: None,
         }
     }
@@ -63,11 +59,7 @@ impl Lookahead {
     }
 
     async fn search(&mut self, client: &Client, now_ms: u64) -> Result<Option<u64>, ClientError> {
-        self.is_needless = self.is_preemptible
-            && Box::pin(client.get_time(v1::GetTimeRequest {}))
-                .await
-                .is_ok_and(|it| it.cluster_version >= BOOKINGS_PREEMPT);
-        if self.is_needless || !self.is_booked_within(client, HORIZON_MS).await? {
+        if !self.is_booked_within(client, HORIZON_MS).await? {
             self.known_ms = None;
             return Ok(None);
         }

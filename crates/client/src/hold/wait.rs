@@ -117,7 +117,7 @@ impl Client {
         }
     }
 
-    /// Lifts the `acknowledge_within_ms` of a hold or a waiter. Needs cluster version 15.
+    /// Lifts the `acknowledge_within_ms` of a hold or a waiter.
     ///
     /// # Errors
     ///

@@ -20,7 +20,7 @@ pub(super) struct HoldWatch {
 
 impl HoldWatch {
     pub(super) fn new(client: &Client, response: &v1::ReserveResponse) -> Self {
-        // No kinds: an older release refuses those that it lacks. No scope: it may move, and a renewal names none.
+        // No scope: it may move, and a renewal names none.
         let filter = v1::EventFilter { hold_id: response.hold_id, ..Default::default() };
         let watcher = client.watch(v1::WatchRequest {
             start: Some(Start::FromRevision(response.revision)),

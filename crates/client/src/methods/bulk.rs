@@ -12,7 +12,7 @@ use uuid::Uuid;
 use super::{call, encoded};
 use crate::identity::number_commands;
 use crate::retry::{Repeat, was_not_reached, words};
-use crate::{Client, ClientError, rejection_of};
+use crate::{Client, ClientError, rejection_of, version};
 
 impl Client {
     /// Many commands in one call: all or nothing when the message is `atomic`, each on its own
@@ -29,7 +29,7 @@ impl Client {
         if message.atomic && message.validate_only {
             return call!(self, Repeat::Read, ledger.batch, message);
         }
-        self.check_version(&message).await?;
+        self.check_fields(&message).await?;
         if message.atomic {
             message.request_id = request_id.to_string();
         } else {
@@ -60,6 +60,7 @@ impl Client {
         &self,
         commands: impl Stream<Item = BatchCommand> + Send + 'static,
     ) -> Result<Submission, ClientError> {
+        self.require(version::COMMANDS, self.deadline()).await?;
         let nodes = &self.inner.nodes;
         let node = self.node_to_ask();
         let (sender, checks) = mpsc::unbounded_channel();
@@ -97,7 +98,7 @@ fn checked(
 ) -> impl Stream<Item = BatchCommand> + Send + 'static {
     stream::unfold((commands, client, checks), |(mut commands, client, checks)| async move {
         let mut command = commands.next().await?;
-        let check = client.check_version(&command).await.map_err(Box::new);
+        let check = client.check_fields(&command).await.map_err(Box::new);
         let is_outage = check.as_ref().is_err_and(|error| refusal(error).is_none());
         if check.is_err() {
             // The node refuses an empty command, which keeps the results in order.

@@ -1,10 +1,12 @@
 //! The nodes and who they are to each other. These calls have no request_id.
 
 use quorate_proto::v1::*;
+use tokio::time::Instant;
+use tonic::Code;
 
 use super::call;
 use crate::retry::Repeat;
-use crate::{Client, ClientError};
+use crate::{Client, ClientError, version};
 
 impl Client {
     /// Forms the cluster from the members in the configuration of the node asked.
@@ -32,6 +34,22 @@ impl Client {
     pub async fn status(&self, digest: bool, local: bool) -> Result<StatusResponse, ClientError> {
         let client = if local { &self.without_discovery() } else { self };
         call!(client, Repeat::Read, cluster.status, StatusRequest { digest, local })
+    }
+
+    /// The time as the leader has it, and the cluster version. Costs a linearizable read.
+    pub async fn get_time(&self, _: GetTimeRequest) -> Result<GetTimeResponse, ClientError> {
+        self.get_time_by(self.deadline()).await
+    }
+
+    /// Remembers the version, so that the first command need not ask for it.
+    pub(crate) async fn get_time_by(&self, deadline: Instant) -> Result<GetTimeResponse, ClientError> {
+        let send = |channel, request| async move { super::cluster(channel).get_time(request).await };
+        match self.call_with(Repeat::Read, deadline, &GetTimeRequest {}, send, None).await {
+            Err(ClientError::Rejected { status, .. }) if status.code() == Code::Unimplemented => {
+                Err(version::upgrade_required(version::COMMANDS, 0))
+            }
+            answer => answer.inspect(|time| self.inner.version.note(time.cluster_version)),
+        }
     }
 
     /// Adds a node that receives the log and does not vote.

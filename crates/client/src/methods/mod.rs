@@ -18,7 +18,6 @@ mod ledger;
 mod plans;
 mod reads;
 mod reconcile;
-mod version;
 mod watch;
 
 use quorate_proto::v1::auth_client::AuthClient;
@@ -78,7 +77,7 @@ fn cluster(channel: Channel) -> ClusterClient<Channel> {
 macro_rules! call {
     ($client:expr, $repeat:expr, $stub:ident.$method:ident, $message:expr) => {{
         let (client, message) = (&$client, $message);
-        client.check_version(&message).await?;
+        client.check_fields(&message).await?;
         client
             .call(
                 $repeat,
@@ -93,7 +92,7 @@ macro_rules! call {
 macro_rules! command {
     ($client:expr, $request_id:expr, $stub:ident.$method:ident, $message:ident) => {{
         $message.request_id = $request_id.to_string();
-        $client.check_version(&$message).await?;
+        $client.check_fields(&$message).await?;
         let send = |channel, request| async move { super::$stub(channel).$method(request).await };
         $client.command($request_id, $message, send).await
     }};

@@ -71,21 +71,16 @@ impl Client {
         plan: &v1::Plan,
         prune: bool,
     ) -> Result<v1::ApplyPlanResponse, ClientError> {
-        let mut partial = None;
         if may_fit(plan) {
             match self.dry_run(plan, prune).await {
-                Ok(response) if response.would_write_omitted > 0 => partial = Some(Ok(response)),
-                Err(error) if needs_parts(&error) => partial = Some(Err(error)),
+                Ok(response) if response.would_write_omitted > 0 => {}
+                Err(error) if needs_parts(&error) => {}
                 answer => return answer,
             }
         }
-        match (self.prepare(plan, prune, true, &mut VecDeque::new()).await, partial) {
-            (Ok(v1::PreparePlanResponse { revision, changed, would_write, .. }), _) => {
-                Ok(v1::ApplyPlanResponse { revision, changed, would_write, ..Default::default() })
-            }
-            (Err(error), Some(partial)) if is_unimplemented(&error) => partial,
-            (Err(error), _) => Err(error),
-        }
+        let v1::PreparePlanResponse { revision, changed, would_write, .. } =
+            self.prepare(plan, prune, true, &mut VecDeque::new()).await?;
+        Ok(v1::ApplyPlanResponse { revision, changed, would_write, ..Default::default() })
     }
 
     /// Checks a plan that is too large for one command, and divides its changes into parts for [`Client::roll_out`].
@@ -110,10 +105,7 @@ impl Client {
             }
         }
         let mut left = VecDeque::new();
-        let summary = match self.prepare(plan, prune, false, &mut left).await {
-            Err(error) if is_unimplemented(&error) => return Ok(None),
-            summary => summary?,
-        };
+        let summary = self.prepare(plan, prune, false, &mut left).await?;
         let done = v1::ApplyPlanResponse { revision: summary.revision, ..Default::default() };
         Ok(Some(Rollout {
             checked_at: summary.revision,
@@ -229,7 +221,7 @@ impl Client {
         diff: bool,
         parts: &mut VecDeque<v1::PlanPart>,
     ) -> Result<v1::PreparePlanResponse, ClientError> {
-        self.check_version(plan).await?;
+        self.check_fields(plan).await?;
         let pieces: Arc<[v1::Plan]> = pieces(plan).into();
         let upload = |channel, request: tonic::Request<Arc<[v1::Plan]>>| async move {
             let request = request.map(|pieces| {
@@ -295,21 +287,15 @@ fn may_fit(plan: &v1::Plan) -> bool {
     items(plan) <= MAX_ITEMS && plan.encoded_len() <= MAX_BYTES
 }
 
-/// Whether a dry run failed for the size of the plan as a whole, or because pruning in one command needs an upgrade.
+/// Whether a dry run failed for the size of the plan as a whole.
 fn needs_parts(error: &ClientError) -> bool {
     let ClientError::Rejected { status, rejection } = error else { return false };
     match rejection.as_ref().and_then(|rejection| rejection.reason.as_ref()) {
         Some(Reason::Malformed(malformed)) => ["plan", "message"].contains(&malformed.field.as_str()),
-        Some(Reason::PreconditionFailed(failed)) => failed.reason == reason::UPGRADE_REQUIRED,
         Some(_) => false,
         // No log entry has room for it.
         None => status.code() == Code::InvalidArgument,
     }
-}
-
-/// The node runs an older release.
-fn is_unimplemented(error: &ClientError) -> bool {
-    matches!(error, ClientError::Rejected { status, .. } if status.code() == Code::Unimplemented)
 }
 
 fn pieces(plan: &v1::Plan) -> Vec<v1::Plan> {

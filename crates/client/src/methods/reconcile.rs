@@ -2,7 +2,7 @@
 
 use super::call;
 use crate::retry::Repeat;
-use crate::{Client, ClientError, v1};
+use crate::{Client, ClientError, v1, version};
 
 impl Client {
     /// Compares the holds of a subtree with an inventory, and with `apply` repairs the drift. After a retry, the
@@ -11,6 +11,9 @@ impl Client {
         &self,
         message: v1::ReconcileRequest,
     ) -> Result<v1::ReconcileResponse, ClientError> {
+        if message.apply {
+            self.require(version::COMMANDS, self.deadline()).await?;
+        }
         let repeat = if message.apply { Repeat::Change } else { Repeat::Read };
         call!(self, repeat, ledger.reconcile, message)
     }

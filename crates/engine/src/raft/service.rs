@@ -76,8 +76,6 @@ type AppendReplies = std::pin::Pin<Box<dyn Stream<Item = Result<peer::AppendRepl
 
 #[tonic::async_trait]
 impl raft_server::Raft for RaftService {
-    type StreamAppendStream = AppendReplies;
-
     async fn stream_append(
         &self,
         request: Request<Streaming<peer::AppendRequest>>,

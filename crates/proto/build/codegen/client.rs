@@ -4,7 +4,7 @@ use super::rpc::{Kind, Rpc};
 use super::{lines, snake_case};
 
 /// These have methods with another name or other arguments, in the client's `methods`.
-const HAND_WRITTEN: [&str; 17] = [
+const HAND_WRITTEN: [&str; 18] = [
     "Renew",
     "Resize",
     "GetScope",
@@ -22,6 +22,7 @@ const HAND_WRITTEN: [&str; 17] = [
     "ExportEvents",
     "ListEvents",
     "Status",
+    "GetTime",
 ];
 
 pub fn generate(rpcs: &[Rpc]) -> String {

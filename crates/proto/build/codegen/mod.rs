@@ -1,6 +1,7 @@
 //! Generates the Rust code that would only repeat the public protos. Part of the build script.
 //!
-//! Inherent methods go into `tables.rs`. Code for other crates becomes a macro without arguments:
+//! Inherent methods go into `tables.rs`, and the versions that requests need into `versions.rs`. Code for other crates
+//! becomes a macro without arguments:
 //!
 //! | macro | expanded in | content |
 //! |---|---|---|
@@ -13,14 +14,12 @@
 //! | `grpc_routes` | `api::grpc::dispatch` | the operation of each gRPC path |
 //! | `http_handlers` | `api::http::rpc` | the HTTP handler of each RPC |
 //! | `client_methods` | `client::methods` | the plain methods of the client |
-//! | `request_versions` | `client::methods::version` | the cluster version that a request needs |
 
 mod client;
 pub mod descriptors;
 mod names;
 mod rpc;
 mod server;
-mod stubs;
 mod tables;
 mod texts;
 mod values;
@@ -31,12 +30,12 @@ use std::path::Path;
 
 use protox::prost_reflect::{DescriptorPool, FieldDescriptor, MessageDescriptor};
 
-pub use self::stubs::restore_stream_types;
-
 pub fn generate(public: &[u8], out: &Path) -> Result<(), Box<dyn Error>> {
     let pool = DescriptorPool::decode(public)?;
     let rpcs = rpc::all(&pool);
     std::fs::write(out.join("tables.rs"), tables::generate(&pool) + &tables::services(&pool))?;
+    std::fs::write(out.join("versions.rs"), versions::generate(&rpcs, versions::declared))?;
+    std::fs::write(out.join("sample_versions.rs"), versions::generate(&rpcs, versions::sample))?;
     let macros = [
         ("event_names", names::generate(&pool)),
         ("request_texts", texts::generate(&pool, &rpcs)),
@@ -47,7 +46,6 @@ pub fn generate(public: &[u8], out: &Path) -> Result<(), Box<dyn Error>> {
         ("grpc_routes", server::grpc_routes(&rpcs)),
         ("http_handlers", server::http_handlers(&rpcs)),
         ("client_methods", client::generate(&rpcs)),
-        ("request_versions", versions::generate(&rpcs)),
     ];
     let macros = lines(macros, |(name, code)| {
         format!("#[doc(hidden)]\n#[macro_export]\nmacro_rules! {name} {{ () => {{\n{code}}} }}")

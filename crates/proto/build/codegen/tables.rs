@@ -32,7 +32,7 @@ fn commands(fields: &[FieldDescriptor]) -> String {
     let (request_id, validate_only) = (accessor("request_id", "String"), accessor("validate_only", "bool"));
     let texts = lines(["key", "hold_key", "hold_name", "hold_scope"], |name| accessor(name, "String"));
     let methods = [field_name(fields), request_id, validate_only, texts].join("\n");
-    format!("#[allow(dead_code)] impl v1::batch_command::Command {{\n{methods}\n}}\n{}", keys(fields))
+    format!("impl v1::batch_command::Command {{\n{methods}\n}}\n{}", keys(fields))
 }
 
 /// Every command that has a request id takes an idempotency key too.

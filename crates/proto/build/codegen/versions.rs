@@ -8,55 +8,65 @@ use super::names::nested;
 use super::rpc::Rpc;
 use super::{camel_case, lines, rust_module, rust_path};
 
-/// Every cluster has this version, so it needs no check.
-const OLDEST: u32 = 12;
+/// The cluster version of a field or an enum value, given its name and its options.
+type Since = fn(&str, &DynamicMessage) -> Option<u32>;
+
+pub fn declared(_: &str, options: &DynamicMessage) -> Option<u32> {
+    options.extensions().find(|(option, _)| matches!(option.name(), "since" | "value_since"))?.1.as_u32()
+}
+
+/// Invented versions for the tests in `src/version.rs`, since the protos may declare none.
+pub fn sample(name: &str, _: &DynamicMessage) -> Option<u32> {
+    match name {
+        "ApplyTemplateRequest.force" | "SetPriceRequest.labels" | "Policy.rate" => Some(17),
+        "ReserveRequest.wait_ms" | "ReleaseRequest.hold_id" | "ALERT_KIND_BALANCE" => Some(17),
+        "Policy.rate_refund" => Some(18),
+        _ => None,
+    }
+}
 
 /// The body of `newest_field` by the path of its message; empty if no field needs a check.
 type Bodies = BTreeMap<String, String>;
 
-pub fn generate(rpcs: &[Rpc]) -> String {
+pub fn generate(rpcs: &[Rpc], since: Since) -> String {
     let mut bodies = Bodies::new();
     for rpc in rpcs {
-        needs_check(&rpc.method.input(), &mut bodies);
+        needs_check(&rpc.method.input(), since, &mut bodies);
     }
     lines(bodies, |(path, body)| match body.as_str() {
         "" => format!("impl Versioned for {path} {{}}"),
         _ => format!(
-            "#[allow(unused_variables, clippy::all, clippy::pedantic)]
+            "#[allow(unused_variables)]
             impl Versioned for {path} {{
-                fn newest_field(&self) -> Option<NewerField> {{ let mut newest = None;\n{body}newest }}
+                fn newest_field(&self) -> Option<Requirement> {{ let mut newest = None;\n{body}newest }}
             }}"
         ),
     })
 }
 
-fn needs_check(message: &MessageDescriptor, bodies: &mut Bodies) -> bool {
+fn needs_check(message: &MessageDescriptor, since: Since, bodies: &mut Bodies) -> bool {
     let path = rust_path(message);
     if !bodies.contains_key(&path) {
         // A placeholder that is not empty, so that a message within itself is checked too.
         bodies.insert(path.clone(), ";".to_owned());
-        let body = message.fields().filter_map(|field| check(&field, bodies)).collect();
+        let body = message.fields().filter_map(|field| check(&field, since, bodies)).collect();
         bodies.insert(path.clone(), body);
     }
     !bodies[&path].is_empty()
 }
 
-/// A statement that raises `newest` to the version in the options, if they have one.
-fn raise(options: &DynamicMessage, name: &str) -> Option<String> {
-    let (_, version) =
-        options.extensions().find(|(option, _)| matches!(option.name(), "since" | "value_since"))?;
-    let version = version.as_u32().filter(|version| *version > OLDEST)?;
-    Some(format!("newest = newest.max(Some(({version}, {name:?})));"))
-}
-
-fn check(field: &FieldDescriptor, bodies: &mut Bodies) -> Option<String> {
+fn check(field: &FieldDescriptor, since: Since, bodies: &mut Bodies) -> Option<String> {
+    let raise = |name: &str, options: &DynamicMessage| {
+        let version = since(name, options)?;
+        Some(format!("newest = newest.max(Some(Requirement {{ version: {version}, subject: {name:?} }}));"))
+    };
     let (message, name) = (field.parent_message(), field.name());
-    let mut checks = raise(&field.options(), &format!("{}.{name}", message.name())).unwrap_or_default();
+    let mut checks = raise(&format!("{}.{name}", message.name()), &field.options()).unwrap_or_default();
     if let Kind::Enum(values) = field.kind() {
         checks.extend(values.values().filter_map(|value| {
-            Some(format!("if *value == {} {{ {} }}", value.number(), raise(&value.options(), value.name())?))
+            Some(format!("if *value == {} {{ {} }}", value.number(), raise(value.name(), &value.options())?))
         }));
-    } else if nested(field).is_some_and(|nested| needs_check(&nested, bodies)) {
+    } else if nested(field).is_some_and(|nested| needs_check(&nested, since, bodies)) {
         checks += "newest = newest.max(value.newest_field());";
     }
     let values = if let Some(oneof) = field.containing_oneof().filter(|oneof| !oneof.is_synthetic()) {
@@ -67,7 +77,13 @@ fn check(field: &FieldDescriptor, bodies: &mut Bodies) -> Option<String> {
     } else if field.supports_presence() {
         format!("if let Some(value) = &self.r#{name}")
     } else {
-        format!("if let Some(value) = non_default(&self.r#{name})")
+        let is_set = match field.kind() {
+            Kind::String | Kind::Bytes => "!value.is_empty()",
+            Kind::Bool => "*value",
+            Kind::Float | Kind::Double => "*value != 0.0",
+            _ => "*value != 0",
+        };
+        format!("if let Some(value) = Some(&self.r#{name}) && {is_set}")
     };
     (!checks.is_empty()).then(|| format!("{values} {{ {checks} }}\n"))
 }

@@ -98,7 +98,7 @@ impl Health {
 
 /// "" is the whole server.
 fn is_known(service: &str) -> bool {
-    service.is_empty() || proto::SERVICES.contains(&service)
+    service.is_empty() || proto::tables::SERVICES.contains(&service)
 }
 
 fn response(state: State) -> HealthCheckResponse {
@@ -115,7 +115,7 @@ impl health_server::Health for Health {
         request: Request<HealthCheckRequest>,
     ) -> Result<Response<HealthCheckResponse>, Status> {
         if !is_known(&request.get_ref().service) {
-            let known = proto::SERVICES.join(", ");
+            let known = proto::tables::SERVICES.join(", ");
             return Err(Status::not_found(format!("no such service; ask for \"\" or one of {known}")));
         }
         let state = *self.subscribe().await.borrow();

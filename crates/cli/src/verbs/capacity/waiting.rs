@@ -4,7 +4,6 @@ use std::time::Duration;
 
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, ClientError, WaitOutcome, v1};
-use quorate_ledger::value::rules::FAIR_SHARING;
 use tokio::time::timeout;
 
 use super::run::Signals;
@@ -65,10 +64,6 @@ pub(crate) async fn until_granted(
     }
 }
 
-pub(crate) async fn can_acknowledge(context: &Context<'_>) -> Result<bool, Failure> {
-    Ok(context.cluster_time().await?.is_some_and(|time| FAIR_SHARING.holds_at(time.cluster_version)))
-}
-
 /// Fails if a replayed answer names a hold that is known to have ended. Acknowledges that of a blocking attempt.
 pub(crate) async fn check_replay(
     context: &Context<'_>,
@@ -85,7 +80,7 @@ pub(crate) async fn check_replay(
         }
         Ok(hold) => hold.unacknowledged,
         // The permission `reserve` can acknowledge a hold, but not read it.
-        Err(_) => can_acknowledge(context).await?,
+        Err(_) => true,
     };
     if may_expire && let Err(error) = client.acknowledge(hold_id).await {
         return match error.reason() {

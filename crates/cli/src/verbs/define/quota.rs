@@ -5,7 +5,6 @@
 use clap::{Args, Subcommand};
 use quorate_client::{Client, v1};
 use quorate_ledger::tree::PolicyField;
-use quorate_ledger::value::rules::LABEL_CAPS;
 
 use super::autoscale::AutoscaleArgs;
 use super::quota_view;
@@ -240,10 +239,8 @@ impl SetArgs {
             false => format!("set: {scope} {resource} to {what}"),
         };
         let mut mask = patch.then_some(fields);
-        // Only a mask clears label caps, and an older cluster would reject their name.
-        if clears_caps
-            && LABEL_CAPS.holds_at(context.cluster_time().await?.map_or(0, |time| time.cluster_version))
-        {
+        // Only a mask clears label caps.
+        if clears_caps {
             let whole = || PolicyField::named().map(|(_, name)| name.to_owned()).collect();
             mask.get_or_insert_with(whole).push("label_caps".to_owned());
         }

@@ -214,8 +214,7 @@ utc(report.approximate_until_ms)));
             figures.iter().filter_map(|(name, amount)| Some(format!(", {name} {}", (*amount)?))).collect();
         let (start, end) = (utc(*start_ms), utc(*end_ms));
         text.push_str(&format!("\nperiod {start} to {end}: spent {spent}, projected {projected}{limit}"));
-        // An older node sends neither.
-        if !matches!(hourly_cost.as_str(), "" | "0") {
+        if hourly_cost != "0" {
             text.push_str(&format!(
                 "\nlive holds: {hourly_cost} per hour; {uncharged} is spent and not yet in the total"
             ));

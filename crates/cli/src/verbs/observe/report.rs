@@ -114,16 +114,13 @@ impl ReportCommand {
     }
 }
 
-/// Empty if the cluster has none, runs an older release, or cannot make one in time: the events serve then.
+/// Empty if the cluster has none or cannot make one in time: the events serve then.
 async fn state_before(client: &Client, time: u64) -> Result<Vec<v1::StatePart>, ClientError> {
     let mut parts = Vec::new();
     if time == 0 {
         return Ok(parts);
     }
     let mut stream = match client.export_state(time).await {
-        Err(ClientError::Rejected { status, .. }) if status.code() == tonic::Code::Unimplemented => {
-            return Ok(parts);
-        }
         Err(ClientError::Unavailable { .. }) => return Ok(parts),
         stream => stream?,
     };

@@ -1,9 +1,8 @@
 //! The standing of a scope: `usage view` and `usage link`.
 
 use clap::Args;
-use quorate_client::{ClientError, v1};
+use quorate_client::v1;
 use quorate_describe::utc;
-use tonic::Code;
 
 use crate::args::times::span;
 use crate::args::values;
@@ -49,34 +48,15 @@ impl ViewArgs {
     pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let (client, scope) = (self.read.client(context), self.scope.unwrap_or_default());
         let has_amount = self.amount.is_some();
-        let is_plain = self.resource.is_none() && self.labels.is_empty();
         let message = v1::GetStandingRequest {
-            scope: scope.clone(),
+            scope,
             resource: self.resource.unwrap_or_default(),
             amount: self.amount.unwrap_or_default(),
             labels: values::labels(self.labels).map_err(Failure::Usage)?,
             ..Default::default()
         };
-        match client.get_standing(message).await {
-            // An older release has only the consumer view.
-            Err(ClientError::Rejected { status, .. }) if is_plain && status.code() == Code::Unimplemented => {
-                let view = client.get_consumer_view(v1::GetConsumerViewRequest { scope, read: None }).await?;
-                let row = |v1::ConsumerQuota { resource, unit, limit, used, available, hidden_limit }| {
-                    v1::QuotaStanding {
-                        resource,
-                        unit,
-                        limit,
-                        used,
-                        available,
-                        hidden_limit,
-                        ..Default::default()
-                    }
-                };
-                let quotas: Vec<_> = view.quotas.iter().cloned().map(row).collect();
-                Ok(context.output.show(&view, |_| quota_table(&quotas, false))?)
-            }
-            response => Ok(context.output.show(&response?, |standing| text(standing, has_amount))?),
-        }
+        let response = client.get_standing(message).await?;
+        Ok(context.output.show(&response, |standing| text(standing, has_amount))?)
     }
 }
 

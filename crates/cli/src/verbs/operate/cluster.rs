@@ -7,7 +7,7 @@ use quorate_client::v1;
 
 use super::{provision, settings};
 use crate::call::context::Context;
-use crate::call::failure::{CONFLICT, Failure};
+use crate::call::failure::Failure;
 use crate::render::output::{or_dash, table, text_or_dash};
 
 /// Enough of a digest for a person to compare.
@@ -134,13 +134,6 @@ impl ClusterCommand {
             Self::Init { cluster_version } => {
                 let response = client.initialize_at(cluster_version.unwrap_or(0)).await?;
                 context.output.show(&response, formed)?;
-                // A release that supports 12 alone ignores the request's version, and reports none.
-                if response.cluster_version == 0 && cluster_version.is_some_and(|version| version != 12) {
-                    context
-                        .output
-                        .note("error: the node asked runs an older release, and formed it at version 12");
-                    return Err(Failure::Answered(CONFLICT));
-                }
                 return Ok(());
             }
             Self::Status { no_digest } => {

@@ -78,12 +78,11 @@ impl RecoverArgs {
         use_tls: bool,
         output: &mut Output,
     ) -> Result<(), Failure> {
-        let config::Settings { node: config, archive, .. } =
-            config::load_settings(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
+        let config = config::load(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
         let survivor = Survivor::open(&config).await?;
         let warning = warning(&config, (credentials, use_tls), &survivor).await?;
         let mut plan = survivor.plan(self.before_entry, self.force, crate::call::context::now_ms()).await?;
-        if let Some((archive, lineage)) = archive.zip(survivor.lineage()) {
+        if let Some((archive, lineage)) = config.archive.as_ref().zip(survivor.lineage()) {
             let loss =
                 self.archived_loss(&archive.store, survivor.ledger()?, lineage, plan.revision()).await?;
             plan.warnings.extend(loss);
@@ -261,10 +260,9 @@ async fn probe(config: &Config, credentials: &Credentials, id: u64, address: &st
     let is_it = |node: &&v1::NodeStatus| node.member.as_ref().is_some_and(|member| member.node_id == id);
     let node = status.nodes.iter().find(is_it).filter(|_| status.cluster == config.cluster);
     let node = node.ok_or("does not answer: another node has its address")?;
-    // An older release does not say; its current term is not below it.
-    let term = if node.last_log_term == 0 { node.term } else { node.last_log_term };
+    let last_log = (node.last_log_term, node.last_log_index);
     // A linearizable read shows a quorum with members that this node has never heard of.
-    Ok(Probed { last_log: (term, node.last_log_index), has_quorum: client.list_events(0, 1).await.is_ok() })
+    Ok(Probed { last_log, has_quorum: client.list_events(0, 1).await.is_ok() })
 }
 
 /// A node that refuses this caller must not pass for one that is gone.

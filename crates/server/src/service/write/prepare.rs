@@ -1,5 +1,6 @@
 //! The first step of a write: checks a client's commands, and brings them into the form that the ledger takes.
 
+use quorate_base::reason;
 use std::sync::Arc;
 
 use quorate_codec::batch::Prepared;
@@ -9,6 +10,7 @@ use quorate_ledger::command::{Action, LEADER_ONLY, NO_UPGRADE_IN_BATCH};
 use quorate_ledger::{Command, Malformed, Rejection, RequestId};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
+use quorate_proto::version::{Requirement, Versioned as _};
 
 use super::budget::BudgetQuery;
 use super::identity;
@@ -74,7 +76,7 @@ pub(super) struct Preparation<'a> {
     units: Units,
     /// The scopes and names of the leases that the call has opened so far.
     new_leases: Vec<(String, String)>,
-    /// The commands from the first whose amounts need the state.
+    /// The commands from the first that needs the current state, for its amounts or for the cluster version.
     deferred: Vec<Draft>,
 }
 
@@ -89,7 +91,7 @@ impl<'a> Preparation<'a> {
     #[inline]
     pub(super) fn add(&mut self, mut sent: Sent) -> Option<Draft> {
         let mut envelope = Envelope::default();
-        let needs_units = match &mut sent {
+        let needs_state = match &mut sent {
             Sent::Plain { tag, request } => {
                 envelope.tag = *tag;
                 if let Action::Reserve(reserve) = &request.request.command.action
@@ -101,11 +103,14 @@ impl<'a> Preparation<'a> {
             }
             Sent::Message(sent) => {
                 envelope.tag = sent.tag;
-                sent.command.as_mut().map_or(Ok(false), |message| self.check(message, &mut envelope))
+                // This replica may lag behind an upgrade, so only `rest` refuses the command.
+                let seems_too_new = self.unmet_requirement(sent).is_some();
+                let check = |message| self.check(message, &mut envelope, seems_too_new);
+                sent.command.as_mut().map_or(Ok(false), check)
             }
         };
-        let is_ready = self.deferred.is_empty() && !matches!(needs_units, Ok(true));
-        let draft = Draft { envelope, sent, checked: needs_units.map(drop) };
+        let is_ready = self.deferred.is_empty() && !matches!(needs_state, Ok(true));
+        let draft = Draft { envelope, sent, checked: needs_state.map(drop) };
         if is_ready {
             return Some(draft);
         }
@@ -113,8 +118,18 @@ impl<'a> Preparation<'a> {
         None
     }
 
-    /// The steps that need no current state. Returns whether an amount needs its unit.
-    fn check(&mut self, message: &mut Message, envelope: &mut Envelope) -> Result<bool, Failure> {
+    /// A field that a member of an older release would ignore when it applies the log.
+    fn unmet_requirement(&self, command: &v1::BatchCommand) -> Option<Requirement> {
+        command.newest_field().filter(|field| field.version > self.service.node.cluster_version())
+    }
+
+    /// The steps that need no current state. Returns whether the command needs that state.
+    fn check(
+        &mut self,
+        message: &mut Message,
+        envelope: &mut Envelope,
+        seems_too_new: bool,
+    ) -> Result<bool, Failure> {
         text::command(message)?;
         self.service.check_alert(self.caller, message)?;
         envelope.key = IssuedKey::complete(self.caller, self.door, message);
@@ -130,14 +145,14 @@ impl<'a> Preparation<'a> {
                 .iter()
                 .any(|(scope, name)| *scope == report.hold_scope && *name == report.hold_name);
         }
-        let needs_units = amounts::spell_out(message)?;
-        if !needs_units && self.deferred.is_empty() {
+        let needs_state = amounts::spell_out(message)? || seems_too_new;
+        if !needs_state && self.deferred.is_empty() {
             self.units.note(message);
         }
-        Ok(needs_units)
+        Ok(needs_state)
     }
 
-    /// The deferred commands, converted by a state with every registration so far.
+    /// The deferred commands, checked and converted by a state with every upgrade and registration so far.
     pub(super) async fn rest(&mut self) -> Vec<Draft> {
         let (service, caller, mut deferred) = (self.service, self.caller, std::mem::take(&mut self.deferred));
         if deferred.is_empty() {
@@ -155,6 +170,15 @@ impl<'a> Preparation<'a> {
             if let Err(error) = &current {
                 // Commands without a suffix fail too: they may depend on earlier ones.
                 draft.checked = Err(error.clone().into());
+            } else if let Sent::Message(sent) = &draft.sent
+                && let Some(field) = self.unmet_requirement(sent)
+            {
+                let rejection = Rejection::PreconditionFailed {
+                    reason: reason::UPGRADE_REQUIRED.into(),
+                    violations: vec![field.violation(service.node.cluster_version())],
+                };
+                let revision = service.node.state().revision();
+                draft.checked = Err(Failure::rejected(Box::new(rejection), revision, false));
             } else if let Sent::Message(sent) = &mut draft.sent
                 && let Some(message) = &mut sent.command
             {

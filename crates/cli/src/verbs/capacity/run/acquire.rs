@@ -186,10 +186,9 @@ fn is_verdict(error: &ClientError) -> bool {
         && !matches!(error.reason(), None | Some(Reason::RequestIdExpired(_)))
 }
 
-/// Such as an older cluster or node, or a full queue. Any other fault of the request fails again without the queue.
+/// Such as a full queue. Any other fault of the request fails again without the queue.
 fn refuses_a_place(error: &ClientError) -> bool {
     matches!(error.reason(), Some(Reason::PreconditionFailed(_) | Reason::Malformed(_)))
-        || matches!(error, ClientError::Rejected { status, .. } if status.code() == Code::Unimplemented)
 }
 
 #[cfg(test)]

@@ -140,7 +140,7 @@ async fn time_to_retry(client: &Client, error: &ClientError) -> Duration {
 
 /// The time that is left until a log time.
 pub(super) async fn time_until(client: &Client, at_ms: u64) -> Duration {
-    // The clock of this machine may be wrong, but an older release does not tell the time.
+    // The clock of this machine may be wrong, so it serves only if the cluster does not answer.
     let time = client.get_time(v1::GetTimeRequest {}).await;
     let log_time_ms = time.map_or_else(|_| now_ms(), |time| time.log_time_ms.max(time.time_of_day_ms));
     Duration::from_millis(at_ms.saturating_sub(log_time_ms))

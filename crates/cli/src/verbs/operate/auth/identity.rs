@@ -34,7 +34,7 @@ pub(super) async fn whoami(context: &mut Context<'_>) -> Result<(), Failure> {
             return "authentication is off, so everybody may do everything; see: quorate auth init"
                 .to_owned();
         }
-        // An API key has no token groups, and an older node sends none.
+        // An API key has no token groups.
         let groups = if response.token_groups.is_empty() { &response.groups } else { &response.token_groups };
         let mut rows = vec![
             ("principal", response.principal.clone()),
