@@ -15,7 +15,7 @@ use quorate_base::{build_info, panics, planted};
 use quorate_cli as cli;
 use quorate_cli::Command;
 use quorate_config as config;
-use quorate_config::{Config, Settings, StartArgs, telemetry};
+use quorate_config::{Config, StartArgs, telemetry};
 use quorate_server::server;
 use quorate_server::server::ServerError;
 use quorate_store::rocks::RocksStore;
@@ -37,28 +37,27 @@ fn main() -> ExitCode {
             "this program was built with planted bugs, for the simulation; build it without: cargo build --release",
         );
     }
-    let (global, command) = cli::parse();
-    let ended = match command {
-        Command::Start(arguments) => start(&arguments, None),
-        Command::StartWithHttp(arguments, listen) => start(&arguments, Some(&listen)),
-        Command::Dev(arguments) => dev::run(&arguments, &global.endpoints),
-        command => return run(global, command),
+    let line = cli::parse();
+    let ended = match &line.command {
+        Command::Start(arguments) => start(arguments),
+        Command::Dev(arguments) => dev::run(arguments, &line.global.endpoints),
+        _ => return run(line),
     };
     ended.map_or_else(|error| fail(&error), |()| ExitCode::SUCCESS)
 }
 
 /// The client verbs wait for one call at a time: one thread is enough.
-fn run(global: cli::Global, command: Command) -> ExitCode {
+fn run(line: cli::CommandLine) -> ExitCode {
     match tokio::runtime::Builder::new_current_thread().enable_all().build() {
-        Ok(runtime) => runtime.block_on(cli::run(global, command)),
+        Ok(runtime) => runtime.block_on(cli::run(line)),
         Err(error) => fail(&format!("start the runtime: {error}")),
     }
 }
 
-fn start(arguments: &StartArgs, http_listen: Option<&str>) -> Result<(), String> {
-    let settings = config::load_with_http(arguments, http_listen).map_err(|error| error.to_string())?;
-    node_runtime(&settings.node)?.block_on(async {
-        serve(settings, Arc::new(SystemClock), Arc::new(TcpNet), stop_signal()?)
+fn start(arguments: &StartArgs) -> Result<(), String> {
+    let config = config::load(arguments).map_err(|error| error.to_string())?;
+    node_runtime(&config)?.block_on(async {
+        serve(config, Arc::new(SystemClock), Arc::new(TcpNet), stop_signal()?)
             .await
             .map_err(|error| error.to_string())
     })
@@ -105,18 +104,18 @@ fn stop_signal() -> Result<impl Future<Output = ()>, String> {
 }
 
 async fn serve(
-    settings: Settings,
+    config: Config,
     clock: Arc<dyn Clock>,
     net: Arc<dyn Net>,
-    stop: impl Future<Output = ()>,
+    stop: impl Future<Output = ()> + Send,
 ) -> Result<(), ServerError> {
     let parts = server::Parts {
-        store: Box::new(RocksStore::new(settings.node.data_dir.clone())),
+        store: Box::new(RocksStore::new(config.data_dir.clone())),
         clock,
         net,
         rng: Arc::new(SystemRng),
     };
-    server::run_boxed(settings, parts, Box::pin(stop)).await
+    server::run(config, parts, stop).await
 }
 
 fn fail(message: &str) -> ExitCode {

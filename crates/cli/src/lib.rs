@@ -29,11 +29,10 @@ use quorate_describe::escape;
 pub use self::args::global::Global;
 use self::call::context::now_ms;
 pub use self::plan::document::{command_from_json, plan_from_document, plan_to_document};
-pub use self::program::command::{Command, CompletionsArgs};
-pub use self::program::definition::parse;
+pub use self::program::command::Command;
+pub use self::program::definition::{CommandLine, parse};
 use self::program::dispatch;
-pub use self::render::output::Format;
-use self::render::output::Output;
+use self::render::output::{Format, Output};
 use self::render::progress;
 use self::verbs::capacity::run;
 
@@ -44,21 +43,22 @@ pub fn print_error(message: &str) {
 }
 
 /// Carries out a client verb, writes its answer, and says how it went.
-pub async fn run(global: Global, command: Command) -> ExitCode {
-    run_boxed(global, command).await
+pub async fn run(line: CommandLine) -> ExitCode {
+    run_boxed(line).await
 }
 
 /// A future is compiled in the crate that polls it. The box keeps the verbs in this one, which is optimised for size.
 #[inline(never)]
-fn run_boxed(global: Global, command: Command) -> LocalBoxFuture<'static, ExitCode> {
-    Box::pin(run_verb(global, command))
+fn run_boxed(line: CommandLine) -> LocalBoxFuture<'static, ExitCode> {
+    Box::pin(run_verb(line))
 }
 
-async fn run_verb(global: Global, command: Command) -> ExitCode {
+async fn run_verb(line: CommandLine) -> ExitCode {
+    let global = line.global.clone();
     let mut output = Output::new(global.output, Box::new(std::io::stdout()));
     let (mut hint, mut is_outage) = (None, false);
-    let is_run = dispatch::is_run(&command);
-    let result = dispatch::carry_out(&global, command, &mut output, &mut hint, &mut is_outage).await;
+    let is_run = matches!(line.command, Command::Run(_));
+    let result = dispatch::carry_out(line, &mut output, &mut hint, &mut is_outage).await;
     progress::end();
     match result {
         Ok(()) => ExitCode::SUCCESS,

@@ -13,7 +13,7 @@ use crate::args::global::Global;
 
 #[derive(Clone, Default, PartialEq, Eq, Args)]
 #[command(next_help_heading = "Credentials")]
-pub struct CredentialArgs {
+pub(crate) struct CredentialArgs {
     /// Of an API key or an OIDC provider; other users can read flags, so prefer the variable or a context
     #[arg(long, global = true, env = "QUORATE_TOKEN", hide_env_values = true, value_name = "TOKEN")]
     token: Option<String>,

@@ -3,7 +3,6 @@
 use clap::{Args, Subcommand};
 use quorate_config::{DevArgs, StartArgs};
 
-use crate::call::credentials;
 use crate::verbs::capacity::{booking, hold, place, queue, reserve, run};
 use crate::verbs::define::{increase, plan, quota, resource, rule, scope, template};
 use crate::verbs::integrate::{batch, kube, reconcile};
@@ -140,15 +139,6 @@ pub enum Command {
     Completions(CompletionsArgs),
     /// Print the manual page
     Man(man::ManArgs),
-    /// A verb with the idempotency key that `--key` gave it.
-    #[command(skip)]
-    Keyed(String, Box<Command>),
-    /// `start` with the value of `--http-listen`.
-    #[command(skip)]
-    StartWithHttp(StartArgs, String),
-    /// A verb with the credentials that flags or variables gave it.
-    #[command(skip)]
-    WithCredentials(Box<credentials::CredentialArgs>, Box<Command>),
 }
 
 /// Which shell to complete for.

@@ -8,7 +8,7 @@ use quorate_config::{DevArgs, StartArgs};
 use quorate_describe::escape;
 
 use super::command::Command;
-use super::{help, key, start};
+use super::{help, key};
 use crate::args::global::Global;
 use crate::args::job;
 use crate::call::credentials;
@@ -31,13 +31,18 @@ a command under an id of your own, give it --key TEXT.";
 /// A replicated quota ledger: reserve before you use.
 #[derive(Debug, Parser)]
 #[command(name = "quorate", version, long_version = quorate_base::build_info::long_version(), after_help = EXIT_CODES)]
-struct CommandLine {
+pub struct CommandLine {
+    /// The options of every verb.
     #[command(flatten)]
-    global: Global,
+    pub global: Global,
+    /// The verb.
     #[command(subcommand)]
-    command: Command,
+    pub command: Command,
     #[command(flatten)]
-    credentials: credentials::CredentialArgs,
+    pub(crate) credentials: credentials::CredentialArgs,
+    /// The idempotency key, whose flag is defined in `key`.
+    #[arg(skip)]
+    pub(crate) key: Option<String>,
 }
 
 /// Every word that an option chooses from may be written in any letter case.
@@ -51,7 +56,7 @@ fn in_any_case(command: clap::Command) -> clap::Command {
 
 pub(super) fn definition() -> clap::Command {
     let program = CommandLine::command().mut_subcommands(bench::hide_unused_options);
-    help::lay_out(start::with_flag(key::with_flag(program)))
+    help::lay_out(key::with_flag(program))
 }
 
 /// The definition that a command line is read with.
@@ -67,7 +72,7 @@ fn node_definition() -> clap::Command {
         StartArgs::augment_args(clap::Command::new("start")),
         DevArgs::augment_args(clap::Command::new("dev")),
     ];
-    in_any_case(start::with_flag(program.subcommands(verbs)))
+    in_any_case(program.subcommands(verbs))
 }
 
 /// Help and errors always come from the whole definition.
@@ -85,32 +90,27 @@ fn read_with(mut definition: clap::Command, words: &[OsString]) -> Result<Comman
         let verb = definition.find_subcommand_mut(name).expect("it was parsed");
         return Err(verb.error(clap::error::ErrorKind::ArgumentConflict, problem));
     }
-    line.command = start::with_given(line.command, &matches);
-    match &key::given(&matches)[..] {
-        [] => {}
-        [key] => line.command = Command::Keyed(key.clone(), Box::new(line.command)),
-        _ => return Err(definition.error(clap::error::ErrorKind::ArgumentConflict, "--key is given twice")),
+    let mut keys = key::given(&matches);
+    line.key = keys.pop();
+    if !keys.is_empty() {
+        return Err(definition.error(clap::error::ErrorKind::ArgumentConflict, "--key is given twice"));
     }
-    let is_node = matches!(line.command, Command::Start(_) | Command::StartWithHttp(..) | Command::Dev(_));
-    if !is_node && line.credentials != Default::default() {
-        line.command = Command::WithCredentials(Box::new(line.credentials.clone()), Box::new(line.command));
+    if line.key.is_some() && matches!(line.command, Command::Start(_) | Command::Dev(_)) {
+        return Err(definition.error(clap::error::ErrorKind::ArgumentConflict, key::NOT_A_COMMAND));
     }
     Ok(line)
 }
 
 /// Reads the command line. Ends the program on `--help`, `--version` and usage errors.
-pub fn parse() -> (Global, Command) {
-    let CommandLine { mut global, command, .. } =
-        read(std::env::args_os().collect()).unwrap_or_else(|error| exit_with(&error));
+pub fn parse() -> CommandLine {
+    let mut line = read(std::env::args_os().collect()).unwrap_or_else(|error| exit_with(&error));
+    let global = &mut line.global;
     global.invocation = std::env::args_os().skip(1).map(|word| word.to_string_lossy().into_owned()).collect();
     credentials::hide_token(&mut global.invocation);
-    // Completed here and not by clap, so that it is not taken for a value that somebody gave. Only ASCII: a default
-    // must work at every cluster version.
-    global.actor = global
-        .actor
-        .or_else(|| std::env::var("USER").ok().filter(|user| user.is_ascii()))
-        .filter(|actor| !actor.is_empty());
-    (global, command)
+    // Completed here and not by clap, so that it is not taken for a value that somebody gave.
+    global.actor =
+        global.actor.take().or_else(|| std::env::var("USER").ok()).filter(|actor| !actor.is_empty());
+    line
 }
 
 /// clap quotes words and environment variables as they are, so an error about an unprintable one is made anew.
@@ -186,6 +186,8 @@ mod tests {
     fn malformed_arguments_are_usage_errors() {
         for words in [
             "reserve acme/ml",
+            "--key k dev",
+            "--key k scope create acme --key l",
             "reserve",
             "scope get acme --request-id 67e55044-10b1-426f-9247-bb680e5fe0c8",
             "scope get acme --timeout 10",

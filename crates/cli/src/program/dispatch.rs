@@ -6,10 +6,11 @@ use quorate_client::{Client, ClientError, ClientOptions, new_request_id};
 use quorate_config::is_loopback;
 
 use super::command::{Command, CompletionsArgs};
-use super::definition::definition;
+use super::definition::{CommandLine, definition};
+use super::key::NOT_A_COMMAND;
 use crate::args::global::Global;
 use crate::call::context::Context;
-use crate::call::credentials::{CredentialArgs, discovery_is_on};
+use crate::call::credentials::discovery_is_on;
 use crate::call::failure::Failure;
 use crate::call::spelling;
 use crate::render::output::{Format, Output};
@@ -21,20 +22,12 @@ use crate::verbs::operate::backup::BackupCommand;
 use crate::verbs::operate::cluster::ClusterCommand;
 
 pub(crate) async fn carry_out(
-    global: &Global,
-    command: Command,
+    line: CommandLine,
     output: &mut Output,
     hint: &mut Option<String>,
     is_outage: &mut bool,
 ) -> Result<(), Failure> {
-    let (given, command) = match command {
-        Command::WithCredentials(given, command) => (*given, *command),
-        command => (CredentialArgs::default(), command),
-    };
-    let (key, command) = match command {
-        Command::Keyed(key, command) => (Some(key), *command),
-        command => (None, command),
-    };
+    let CommandLine { ref global, command, credentials: given, key } = line;
     if matches!(command, Command::Run(_)) && (key.is_some() || global.request_id.is_some()) {
         let message =
             "each `run` has a hold of its own: leave out --key and --request-id, and name it with --job";
@@ -42,8 +35,7 @@ pub(crate) async fn carry_out(
     }
     let is_preview = global.invocation.iter().any(|word| word == "--preview");
     if key.is_some() && !command.has_request_id() && !is_preview {
-        let message = "--key is for commands that change the ledger: this one changes nothing, leave it out";
-        return Err(Failure::Usage(message.to_owned()));
+        return Err(Failure::Usage(NOT_A_COMMAND.to_owned()));
     }
     if global.request_id.is_some() && !command.has_request_id() {
         let message = "--request-id is for commands that change the ledger: this one has none, leave it out";
@@ -159,7 +151,6 @@ pub(crate) async fn carry_out(
         Command::Auth(command) => Box::pin(command.run(&mut context)).await,
         Command::Backup(BackupCommand::Create(arguments)) => arguments.run(&mut context).await,
         Command::Start(_)
-        | Command::StartWithHttp(..)
         | Command::Dev(_)
         | Command::Backup(_)
         | Command::Recover(_)
@@ -167,8 +158,6 @@ pub(crate) async fn carry_out(
         | Command::Man(_)
         | Command::Verify(_)
         | Command::Replay(_)
-        | Command::Keyed(..)
-        | Command::WithCredentials(..)
         | Command::Context(_)
         | Command::Bench(_) => {
             Err(Failure::Usage("this is not a verb of the client: its caller carries it out".to_owned()))
@@ -245,9 +234,7 @@ impl Command {
             Self::Events(command) => command.has_request_id(),
             Self::Cluster(command) => command.has_request_id(),
             Self::Auth(command) => command.has_request_id(),
-            Self::Keyed(_, command) | Self::WithCredentials(_, command) => command.has_request_id(),
             Self::Start(_)
-            | Self::StartWithHttp(..)
             | Self::Dev(_)
             | Self::Man(_)
             | Self::Run(_)
@@ -295,12 +282,4 @@ fn completions(arguments: &CompletionsArgs, output: &mut Output) -> Result<(), F
     clap_complete::generate(arguments.shell, &mut definition(), "quorate", &mut script);
     output.raw(&script)?;
     Ok(())
-}
-
-/// Whether the verb is `run`, which has exit codes of its own.
-pub(crate) fn is_run(command: &Command) -> bool {
-    match command {
-        Command::Keyed(_, command) | Command::WithCredentials(_, command) => is_run(command),
-        command => matches!(command, Command::Run(_)),
-    }
 }

@@ -9,6 +9,9 @@ use crate::args::key::parse;
 
 const ID: &str = "idempotency_key";
 
+pub(super) const NOT_A_COMMAND: &str =
+    "--key is for commands that change the ledger: this one changes nothing, leave it out";
+
 fn flag() -> Arg {
     let help =
         "Idempotency key, such as an order's id: a repeat of this command with it gets the first outcome";

@@ -7,4 +7,3 @@ pub(crate) mod explain;
 pub(crate) mod flags;
 pub(crate) mod help;
 pub(crate) mod key;
-pub(crate) mod start;
