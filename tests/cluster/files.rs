@@ -7,6 +7,7 @@ use quorate_cli::plan_to_document;
 
 use crate::command_line::Shell;
 use crate::harness::{Cluster, Directory};
+use crate::imports::single;
 use crate::tools;
 
 const EXAMPLES: &str = concat!(env!("CARGO_MANIFEST_DIR"), "/examples");
@@ -122,6 +123,34 @@ async fn an_export_verifies_in_another_encoding_and_a_change_is_still_found() {
     let indented: String = export.lines().map(indent).collect();
     assert_eq!(shell.answer(&verify("indented", indented.into_bytes())).await, report);
     shell.failure(&verify("changed", utf16(&spaced.replace("acme", "acmf"))), 1, &["it was changed"]).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn every_kind_of_file_in_another_encoding_is_refused_with_the_cause() {
+    let (_cluster, shell) = single().await;
+    let export = save(&shell, "export", shell.run("events export").await.stdout);
+    for (verb, code, name, text) in [
+        ("apply -f", 2, "quotas.csv", "scope;resource;limit\nPlzeň;vcpus;8\n"),
+        ("apply -f", 2, "plan.yaml", "scopes:\n- path: Plzeň\n"),
+        ("template put -f", 2, "template.yaml", "name: t\ndescription: Plzeň\n"),
+        ("batch -f", 2, "batch.json", "{\"create_scope\":\n{\"path\": \"Plzeň\"}}\n"),
+        ("price import -f", 2, "prices.csv", "scope;resource;price\nPlzeň;vcpus;2\n"),
+        ("insight forecast --csv", 1, "series.csv", "time;city;value\n2026-01-31;Plzeň;8\n"),
+        ("verify", 1, "events.jsonl", "{\n\"header\": {\"origin\": \"Plzeň\"}\n}\n"),
+        (&format!("verify {export} --checkpoint"), 2, "checkpoint", "quorate\nPlzeň\n"),
+        ("start --config", 1, "node.toml", "node_id = 1\ncluster = \"Plzeň\"\n"),
+    ] {
+        let windows_1250 = text.chars().map(|c| if c == 'ň' { 0xF2 } else { c as u8 }).collect();
+        for (bytes, cause) in [
+            (windows_1250, "Windows-1250 or Windows-1252: save the file as UTF-8"),
+            (utf16(text).split_off(2), "UTF-16 without a byte order mark"),
+            (b"PK\x03\x04\x14\0\x06\0".to_vec(), "save the sheet as CSV UTF-8"),
+        ] {
+            shell.failure(&format!("{verb} {}", save(&shell, name, bytes)), code, &[cause]).await;
+        }
+    }
+    apply(&shell, &save(&shell, "quotas.csv", utf16("scope;resource;limit\nPlzeň;vcpus;8\n"))).await;
+    assert_eq!(policy(&shell, "Plzeň vcpus").await["limit"]["amount"], "8");
 }
 
 #[tokio::test]

@@ -9,7 +9,7 @@ use std::thread::Scope;
 use std::{io, thread};
 
 use prost::Message as _;
-use quorate_base::text_file::Decoder;
+use quorate_base::text_file;
 use quorate_codec::event::Recorded;
 use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::Hash;
@@ -159,13 +159,11 @@ fn json_problem(error: &impl ToString) -> String {
 fn parse(form: Form, number: u64, bytes: &[u8]) -> Result<Parsed, AuditError> {
     let bad = |problem: String| unreadable(form, number, problem);
     match form {
-        Form::Json => match json::record(bytes) {
-            Some(encoded) => parse_encoded(&encoded).map_err(bad),
-            None => {
-                let message = json::any_record(bytes).map_err(|error| bad(json_problem(&error)))?;
-                parse_message(message).map_err(bad)
-            }
-        },
+        Form::Json => {
+            let problem =
+                |error| text_file::why_not_text(bytes).map_or_else(|| json_problem(&error), str::to_owned);
+            json::record(bytes).map_err(problem).and_then(parse_message).map_err(bad)
+        }
         Form::Protobuf => parse_encoded(bytes).map_err(bad),
     }
 }
@@ -215,19 +213,24 @@ impl<'a> Chunks<'a> {
         if start == MAGIC {
             return Ok(Self { reader: Box::new(reader), form: Form::Protobuf, next: 1 });
         }
-        let text = Decoder::new(io::Cursor::new(start).chain(reader));
-        let mut text = text.map_err(|error| unreadable(Form::Json, 1, error))?;
+        let mut text = text_file::stream(io::Cursor::new(start).chain(reader));
         let mut next = 1;
         loop {
             match text.fill_buf().map_err(|error| unreadable(Form::Json, next, error))?.first() {
                 Some(b'{') => return Ok(Self { reader: Box::new(text), form: Form::Json, next }),
                 Some(b'\n') => next += 1,
-                Some(b' ' | b'\t') => {}
+                Some(b' ' | b'\t' | b'\r') => {}
                 _ => {
+                    let mut start = Vec::new();
+                    text.take(64)
+                        .read_to_end(&mut start)
+                        .map_err(|error| unreadable(Form::Json, next, error))?;
+                    let cause = text_file::why_not_text(&start)
+                        .unwrap_or("each of its records is a JSON object, and nothing precedes the first");
                     return Err(unreadable(
                         Form::Json,
                         next,
-                        "this is no export of events: each of its records is a JSON object, and nothing precedes the first",
+                        format!("this is no export of events: {cause}"),
                     ));
                 }
             }
@@ -265,7 +268,7 @@ impl<'a> Chunks<'a> {
     fn object(&mut self, bytes: &mut Vec<u8>) -> io::Result<usize> {
         let start = bytes.len();
         let mut lines = usize::from(self.line(bytes)?);
-        let mut is_open = bytes[start..] == *b"{\n";
+        let mut is_open = matches!(&bytes[start..], b"{\n" | b"{\r\n");
         while is_open {
             if bytes.len() - start + lines * OVERHEAD > LONGEST {
                 return Err(io::Error::other(format!("it is longer than {LONGEST} bytes")));

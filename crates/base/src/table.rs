@@ -1,4 +1,7 @@
-//! The one bounded reader of CSV files, for plans, prices and series.
+//! The one bounded reader of CSV files and of their numbers and times, for plans, prices and series.
+
+pub mod numbers;
+pub mod times;
 
 use std::io::Read as _;
 

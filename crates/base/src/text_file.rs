@@ -1,189 +1,60 @@
 //! Text as editors, shells and spreadsheets save it: the one place that decodes files.
 //!
-//! UTF-8 and UTF-16, with or without a byte order mark and with any line ends, become UTF-8 with `\n`. Knows nothing
-//! of what the text says.
+//! A file is UTF-8, or UTF-16 with a byte order mark. No other encoding is guessed, since a wrong guess would change
+//! names silently. Knows nothing of what the text says.
 
 use std::io;
-use std::io::{BufRead, Read};
+use std::io::{BufRead, BufReader, Read};
 
-use encoding_rs::{DecoderResult, UTF_16BE, UTF_16LE, WINDOWS_1252};
+use encoding_rs::UTF_8;
+use encoding_rs_io::DecodeReaderBytesBuilder;
 
-/// How much is decoded at a time.
-const BLOCK_BYTES: usize = 64 << 10;
+const OTHER_ENCODING: &str = "the text is in another encoding, such as Windows-1250 or Windows-1252: \
+                              save the file as UTF-8 (in a spreadsheet, as CSV UTF-8)";
 
-const SAVE_AS_UTF8: &str = "save the file as UTF-8";
-
-fn invalid(problem: impl Into<String>) -> io::Error {
-    io::Error::new(io::ErrorKind::InvalidData, problem.into())
-}
-
-/// Decodes a stream. Bytes that are not UTF-16 pass through unchecked, so that the reader can name the line of a bad one.
-pub struct Decoder<R> {
-    source: io::Chain<io::Cursor<Vec<u8>>, R>,
-    utf16: Option<encoding_rs::Decoder>,
-    decoded: Vec<u8>,
-    consumed: usize,
-    /// The last block ended with `\r`, whose `\n` may begin the next.
-    after_return: bool,
-    is_malformed: bool,
-    is_at_end: bool,
-}
-
-impl<R: BufRead> Decoder<R> {
-    /// Detects the encoding. Without a byte order mark, UTF-16 shows by the zero byte of its first, ASCII, character.
-    pub fn new(mut source: R) -> io::Result<Self> {
-        let mut start = Vec::new();
-        source.by_ref().take(4).read_to_end(&mut start)?;
-        let (utf16, mark) = match start[..] {
-            [0xFF, 0xFE, 0, 0] | [0, 0, 0xFE, 0xFF] => {
-                return Err(invalid(format!("it is UTF-32: {SAVE_AS_UTF8}")));
-            }
-            [b'P', b'K', 3, 4] | [0xD0, 0xCF, 0x11, 0xE0] => {
-                return Err(invalid("it is a workbook or an archive, not text: save the sheet as CSV UTF-8"));
-            }
-            [0x1F, 0x8B, ..] => return Err(invalid("it is compressed with gzip: unpack it first")),
-            [0xEF, 0xBB, 0xBF, ..] => (None, 3),
-            [0xFF, 0xFE, ..] => (Some(UTF_16LE), 2),
-            [0xFE, 0xFF, ..] => (Some(UTF_16BE), 2),
-            [1..=0x7F, 0, ..] => (Some(UTF_16LE), 0),
-            [0, 1..=0x7F, ..] => (Some(UTF_16BE), 0),
-            _ => (None, 0),
-        };
-        Ok(Self {
-            source: io::Cursor::new(start.split_off(mark)).chain(source),
-            utf16: utf16.map(encoding_rs::Encoding::new_decoder_without_bom_handling),
-            decoded: Vec::new(),
-            consumed: 0,
-            after_return: false,
-            is_malformed: false,
-            is_at_end: false,
-        })
+/// All of a file of at most `most_mib` as text, with `\n` as its line end.
+pub fn read(source: impl Read, most_mib: u64) -> io::Result<String> {
+    let invalid = |problem: String| io::Error::new(io::ErrorKind::InvalidData, problem);
+    let (most, mut bytes) = (most_mib.saturating_mul(1 << 20), Vec::new());
+    if source.take(most.saturating_add(1)).read_to_end(&mut bytes)? as u64 > most {
+        return Err(invalid(format!("it is larger than the limit of {most_mib} MiB: split it")));
     }
+    let (text, _, is_malformed) = UTF_8.decode(&bytes);
+    let text = if text.contains('\r') { text.replace("\r\n", "\n").replace('\r', "\n").into() } else { text };
+    if is_malformed || text.contains('\0') {
+        let cause = why_not_text(&bytes).unwrap_or(OTHER_ENCODING);
+        return Err(invalid(match text.split('\n').position(|line| line.contains(['\0', '\u{fffd}'])) {
+            Some(index @ 1..) => format!("line {}: {cause}", index + 1),
+            _ => cause.to_owned(),
+        }));
+    }
+    // Files that were concatenated have a byte order mark each.
+    Ok(text.replace("\n\u{feff}", "\n"))
+}
 
-    fn decode_block(&mut self) -> io::Result<()> {
-        let block = self.source.fill_buf()?;
-        let block = &block[..block.len().min(BLOCK_BYTES)];
-        self.is_at_end = block.is_empty();
-        self.consumed = 0;
-        self.decoded.clear();
-        let mut read = block.len();
-        if let Some(utf16) = &mut self.utf16 {
-            self.decoded.resize(2 * block.len() + 8, 0);
-            let (result, written);
-            (result, read, written) =
-                utf16.decode_to_utf8_without_replacement(block, &mut self.decoded, self.is_at_end);
-            self.decoded.truncate(written);
-            self.is_malformed = matches!(result, DecoderResult::Malformed(..));
-        } else {
-            self.decoded.extend_from_slice(block);
+/// A file that may not fit in memory, as UTF-8 with its own line ends. Nothing is checked: when its reader finds
+/// something malformed, [`why_not_text`] may name the cause.
+pub fn stream(source: impl Read) -> impl BufRead {
+    let text = DecodeReaderBytesBuilder::new().utf8_passthru(true).strip_bom(true).build(source);
+    BufReader::with_capacity(64 << 10, text)
+}
+
+/// For a message: why bytes that could not be read are no text, and what to do. They may end within a character.
+pub fn why_not_text(bytes: &[u8]) -> Option<&'static str> {
+    Some(match bytes {
+        [b'P', b'K', 3, 4, ..] | [0xD0, 0xCF, 0x11, 0xE0, ..] => {
+            "it is a workbook or an archive, not text: save the sheet as CSV UTF-8"
         }
-        self.source.consume(read);
-        self.normalize_line_ends();
-        Ok(())
-    }
-
-    fn normalize_line_ends(&mut self) {
-        if !self.after_return && !self.decoded.contains(&b'\r') {
-            return;
+        [0x1F, 0x8B, ..] => "it is compressed with gzip: unpack it first",
+        [0xFF, 0xFE, 0, 0, ..] | [0, 0, 0xFE, 0xFF, ..] => "it is UTF-32: save the file as UTF-8",
+        [0xFF, 0xFE, ..] | [0xFE, 0xFF, ..] => {
+            "it begins as UTF-16 and does not go on so: save the file as UTF-8"
         }
-        self.decoded.retain_mut(|byte| {
-            let is_second_half = self.after_return && *byte == b'\n';
-            self.after_return = *byte == b'\r';
-            if self.after_return {
-                *byte = b'\n';
-            }
-            !is_second_half
-        });
-    }
-}
-
-impl<R: BufRead> BufRead for Decoder<R> {
-    fn fill_buf(&mut self) -> io::Result<&[u8]> {
-        while self.consumed == self.decoded.len() {
-            if self.is_malformed {
-                return Err(invalid(format!("it begins as UTF-16 and does not go on so: {SAVE_AS_UTF8}")));
-            }
-            if self.is_at_end {
-                break;
-            }
-            self.decode_block()?;
+        _ if bytes.contains(&0) => {
+            "it has a NUL character, as UTF-16 without a byte order mark does: save the file as UTF-8"
         }
-        Ok(&self.decoded[self.consumed..])
-    }
-
-    fn consume(&mut self, amount: usize) {
-        self.consumed += amount;
-    }
-}
-
-impl<R: BufRead> Read for Decoder<R> {
-    fn read(&mut self, into: &mut [u8]) -> io::Result<usize> {
-        let read = self.fill_buf()?.read(into)?;
-        self.consume(read);
-        Ok(read)
-    }
-}
-
-/// All of a stream as text, unless that takes more than `most_mib`.
-pub fn read(source: impl BufRead, most_mib: usize) -> io::Result<String> {
-    utf8(read_bytes(Decoder::new(source)?, most_mib)?)
-}
-
-/// All of a decoded stream, not yet checked to be UTF-8.
-pub fn read_bytes(mut decoded: impl BufRead, most_mib: usize) -> io::Result<Vec<u8>> {
-    let most = most_mib << 20;
-    let mut bytes = Vec::new();
-    loop {
-        let block = decoded.fill_buf()?;
-        let length = block.len();
-        if length == 0 {
-            return Ok(bytes);
-        }
-        if bytes.len() + length > most {
-            return Err(too_large(most_mib));
-        }
-        if bytes.len() > most / 8 {
-            // Growing copies, which would double the peak. Untouched pages cost nothing.
-            bytes.reserve_exact(most - bytes.len());
-        }
-        bytes.extend_from_slice(block);
-        decoded.consume(length);
-    }
-}
-
-fn too_large(most_mib: usize) -> io::Error {
-    invalid(format!("it is larger than the limit of {most_mib} MiB: split it"))
-}
-
-/// Checks decoded bytes, and drops the byte order marks that concatenated files have at the start of a line.
-pub fn utf8(bytes: Vec<u8>) -> io::Result<String> {
-    let line = |before: &[u8]| before.split(|byte| *byte == b'\n').count();
-    let text = String::from_utf8(bytes).map_err(|error| {
-        let line = line(&error.as_bytes()[..error.utf8_error().valid_up_to()]);
-        invalid(format!("line {line} is neither UTF-8 nor UTF-16: {SAVE_AS_UTF8}"))
-    })?;
-    if let Some(at) = text.find('\0') {
-        let line = line(&text.as_bytes()[..at]);
-        return Err(invalid(format!("line {line} has a NUL character: remove it, or {SAVE_AS_UTF8}")));
-    }
-    Ok(if text.contains('\u{feff}') { text.replace("\n\u{feff}", "\n") } else { text })
-}
-
-/// The text of bytes that are not UTF-8 and look like Windows-1252: a few accented letters within Latin words.
-///
-/// Other code pages can look the same, so the caller must show how it was read.
-pub fn windows_1252(bytes: &[u8]) -> Option<String> {
-    if std::str::from_utf8(bytes).is_ok() || bytes.contains(&0) {
-        return None;
-    }
-    let is_latin = |word: &[u8]| {
-        word.is_ascii()
-            || word.iter().any(u8::is_ascii_alphabetic)
-                && word.split(u8::is_ascii).all(|run| run.len() <= 2)
-                && word.iter().all(|byte| matches!(byte, 0..0x80 | 0xC0..) && ![0xD7, 0xF7].contains(byte))
-    };
-    let mut words = bytes.split(|byte| byte.is_ascii() && !byte.is_ascii_alphabetic());
-    words.all(is_latin).then(|| WINDOWS_1252.decode_without_bom_handling(bytes).0.into_owned())
+        _ => str::from_utf8(bytes).err()?.error_len().map(|_| OTHER_ENCODING)?,
+    })
 }
 
 /// The name that a misspelled key of a file most likely means.
@@ -200,45 +71,48 @@ pub fn closest<'a>(written: &str, names: impl IntoIterator<Item = &'a str>) -> O
 mod tests {
     use super::*;
 
+    fn utf16(text: &str, bytes: fn(u16) -> [u8; 2]) -> Vec<u8> {
+        text.encode_utf16().flat_map(bytes).collect()
+    }
+
     #[test]
-    fn every_encoding_and_line_end_gives_the_same_text_however_it_is_cut() {
-        let text = "a: Müller 🦀\n\nb: 1\n";
-        for (mark, end) in [("", "\n"), ("", "\r"), ("", "\r\n"), ("\u{feff}", "\r\n")] {
-            let saved = format!("{mark}{}", text.replace('\n', end));
-            let utf16 = |bytes: fn(u16) -> [u8; 2]| saved.encode_utf16().flat_map(bytes).collect::<Vec<_>>();
-            for bytes in [saved.as_bytes().to_vec(), utf16(u16::to_le_bytes), utf16(u16::to_be_bytes)] {
-                for block in [1, 2, 3, 1000] {
-                    let source = io::BufReader::with_capacity(block, bytes.as_slice());
-                    assert_eq!(read(source, 1).unwrap(), text, "{bytes:?} in blocks of {block}");
-                }
+    fn every_encoding_and_line_end_gives_the_same_text() {
+        let text = "a: Plzeň 🦀\n\nb: 1\n";
+        for end in ["\n", "\r", "\r\n"] {
+            let plain = text.replace('\n', end);
+            let marked = format!("\u{feff}{plain}");
+            for bytes in [
+                plain.clone().into_bytes(),
+                marked.clone().into_bytes(),
+                utf16(&marked, u16::to_le_bytes),
+                utf16(&marked, u16::to_be_bytes),
+            ] {
+                assert_eq!(read(&bytes[..], 1).unwrap(), text, "{bytes:?}");
+                assert_eq!(read(&bytes.repeat(2)[..], 1).unwrap(), text.repeat(2), "{bytes:?} twice");
+                assert_eq!(io::read_to_string(stream(&bytes[..])).unwrap(), plain, "{bytes:?} as a stream");
             }
         }
     }
 
     #[test]
-    fn what_is_no_text_is_refused_with_the_cause() {
+    fn any_other_file_is_refused_with_the_cause() {
         for (bytes, cause) in [
-            (&b"a\nb\n\xFC"[..], "line 3 is neither UTF-8"),
+            (&b"scope;limit\r\nBrno;1\r\nPlze\xF2;2\r\n"[..], "line 3: the text is in another encoding"),
+            (b"Plze\xF2", "Windows-1250 or Windows-1252: save the file as UTF-8"),
+            (b"\xEF\xBB\xBFa\nM\xFCller\n", "line 2: the text is in another encoding"),
+            (&utf16("Plzeň\n", u16::to_le_bytes), "UTF-16 without a byte order mark"),
+            (&utf16("Brno\n", u16::to_be_bytes), "UTF-16 without a byte order mark"),
             (b"\xFF\xFEa\0\0\xD8b\0", "begins as UTF-16"),
             (b"\xFF\xFEa\0b", "begins as UTF-16"),
             (b"\xFF\xFE\0\0a\0\0\0", "UTF-32"),
-            (b"PK\x03\x04", "workbook"),
-            (b"ab\n\0", "line 2 has a NUL"),
+            (b"PK\x03\x04\x14\0", "workbook"),
+            (b"\x1F\x8B\x08\0", "gzip"),
+            (b"ab\n\0", "line 2: it has a NUL"),
         ] {
             let problem = read(bytes, 1).unwrap_err().to_string();
             assert!(problem.contains(cause), "{bytes:?}: {problem}");
         }
-        let endless = io::BufReader::new(io::repeat(b'a'));
-        assert!(read(endless, 1).unwrap_err().to_string().contains("limit of 1 MiB"));
-    }
-
-    #[test]
-    fn only_accents_within_latin_words_are_taken_for_windows_1252() {
-        assert_eq!(windows_1252(b"org/M\xFCller,1").as_deref(), Some("org/Müller,1"));
-        // UTF-8, Windows-1251, Mac Roman, and UTF-8 mixed with Windows-1252.
-        for bytes in ["Müller".as_bytes(), b"org/\xCF\xEE\xED\xE8", b"M\x9Fller", b"M\xC3\xBCller M\xFCller"]
-        {
-            assert_eq!(windows_1252(bytes), None, "{bytes:?}");
-        }
+        assert!(read(io::repeat(b'a'), 1).unwrap_err().to_string().contains("limit of 1 MiB"));
+        assert!(read(io::repeat(b'a').take(1 << 20), 1).is_ok());
     }
 }

@@ -1,15 +1,19 @@
-//! Whether every key of every object stands there once. Of two that are the same some readers take the first and
-//! some the last, so that one text would say different things to them.
+//! Reads the records of an export in JSON.
+//!
+//! A key may stand in an object only once. Of two equal keys some readers take the first and some the last, so that one
+//! text would say different things to them.
 
+use quorate_proto::v1;
 use std::collections::BTreeSet;
 use std::fmt;
 
 use serde::de::{Error, MapAccess, SeqAccess, Visitor};
 use serde::{Deserialize, Deserializer};
 
-/// Says which key stands there twice, or what else is wrong with a text.
-pub(super) fn check(json: &[u8]) -> Result<(), serde_json::Error> {
-    serde_json::from_slice::<Unambiguous>(json).map(drop)
+/// A record from any form of its JSON.
+pub fn record(json: &[u8]) -> Result<v1::ExportRecord, serde_json::Error> {
+    serde_json::from_slice::<Unambiguous>(json)?;
+    serde_json::from_slice(json)
 }
 
 /// Any value, of which nothing is kept.
@@ -71,7 +75,19 @@ impl<'de> Visitor<'de> for Unambiguous {
 
 #[cfg(test)]
 mod tests {
-    use super::check;
+    use super::*;
+
+    fn check(json: &[u8]) -> Result<(), serde_json::Error> {
+        serde_json::from_slice::<Unambiguous>(json).map(drop)
+    }
+
+    #[test]
+    fn a_label_that_is_said_twice_is_refused() {
+        let line = |labels| format!(r#"{{"event":{{"scope_created":{{"labels":{{{labels}}}}}}}}}"#);
+        record(line(r#""a":"1","b":"2""#).as_bytes()).expect("a record");
+        let problem = record(line(r#""a":"1","a":"2""#).as_bytes()).expect_err("readers would differ");
+        assert!(problem.to_string().contains("twice"), "{problem}");
+    }
 
     #[test]
     fn a_key_stands_once_in_its_object_however_deep_that_lies() {

@@ -1,9 +1,9 @@
-//! The limits on files, which docs/reference/files.md states. Each is checked while reading, before memory is spent.
+//! The limits on files, which docs/reference/files.md states. Each is checked while reading, before more memory is spent.
 
 use super::problem::{Position, Problem};
 
-/// A file that is read whole, as UTF-8.
-pub const FILE_MIB: usize = 128;
+/// A file that is read whole.
+pub const FILE_MIB: u64 = 128;
 
 /// Levels of lists and mappings.
 pub const DEPTH: usize = 32;

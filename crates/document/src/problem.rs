@@ -17,6 +17,14 @@ impl Position {
         Self { line: line.try_into().unwrap_or(u32::MAX), column: column.try_into().unwrap_or(u32::MAX) }
     }
 
+    /// The position behind a text that begins here.
+    pub(crate) fn after(self, text: &str) -> Self {
+        text.chars().fold(self, |at, character| match character {
+            '\n' => Self { line: at.line.saturating_add(1), column: 1 },
+            _ => Self { column: at.column.saturating_add(1), ..at },
+        })
+    }
+
     pub fn problem(self, text: impl Into<String>) -> Problem {
         Problem { at: self, field: String::new(), text: text.into() }
     }

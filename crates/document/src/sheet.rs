@@ -4,8 +4,8 @@
 use clap::Args;
 use quorate_base::table::{self, TITLE_ROWS, declared_separator, heading};
 
-use super::cell_date::{cardinal, is_future, is_future_year};
 use super::limits::COLUMNS;
+use super::notation::{is_future, is_future_year};
 use super::problem::{Position, Problem, excerpt};
 
 const TOTALS: [&str; 7] = ["total", "grand total", "totals", "subtotal", "sum", "summe", "gesamt"];
@@ -119,7 +119,7 @@ impl<'a> Sheet<'a> {
             let text = cells.join(",").trim_matches(',').to_owned();
             let is_start = has_word(&text, &STARTS);
             let words = text.split([' ', ',', '(', ')']).filter(|word| !["", "of"].contains(word));
-            let words: Vec<_> = words.map(cardinal).take(100).collect();
+            let words: Vec<_> = words.take(100).collect();
             // Two words are a month, which a title may name in advance.
             let lengths = [1, 2, 3].into_iter().filter(|length| {
                 is_start || *length != 2 && at.line < self.at.line && !text.starts_with('#')

@@ -7,10 +7,10 @@ use std::path::Path;
 use quorate_base::text_file;
 use toml::de::DeTable;
 
-const MOST_MIB: usize = 1;
+const MOST_MIB: u64 = 1;
 
 pub fn read(path: &Path) -> io::Result<String> {
-    text_file::read(io::BufReader::new(File::open(path)?), MOST_MIB)
+    text_file::read(File::open(path)?, MOST_MIB)
 }
 
 /// The parser's message, and the key that a misspelled one most likely means.

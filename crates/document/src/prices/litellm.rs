@@ -23,8 +23,7 @@ const FIELDS: [(&str, &[&str]); 3] = [
 const SAMPLE: &str = "sample_spec";
 
 pub(super) fn read(text: &str, resources: &[v1::Resource]) -> Result<Import, Problem> {
-    let (mut documents, mut models) =
-        (Documents::new(syntax::json(text.as_bytes()), text.len()), IndexMap::new());
+    let (mut documents, mut models) = (Documents::new(syntax::json(text), text.len()), IndexMap::new());
     while let Some(at) = documents.next_document()? {
         if !documents.enter_mapping()? {
             return Err(at.problem("expected an object with an entry for each model"));

@@ -15,7 +15,6 @@ pub use self::fallback::free_warning;
 use self::unit::{Per, rounding_warning};
 use crate::problem::Position;
 use crate::sheet::ColumnArgs;
-use crate::text::decode;
 
 /// A note names so many entries.
 const MOST_NAMED: usize = 5;
@@ -52,18 +51,14 @@ impl PriceReader<'_> {
     /// The prices in the order of the file, repeats included. `note` is told of everything that is skipped or rounded.
     pub fn read(
         &self,
-        bytes: Vec<u8>,
+        text: &str,
         mut note: impl FnMut(String),
     ) -> Result<Vec<(Position, v1::PlannedPrice)>, String> {
         let Self { name, scope, per, columns, show_skipped, resources } = *self;
-        let (is_table, mut notes) = (!bytes.trim_ascii_start().starts_with(b"{"), Vec::new());
-        let text =
-            decode(bytes, is_table, &mut notes).map_err(|error| format!("{name} cannot be read: {error}"))?;
-        notes.iter().for_each(|problem| note(problem.located(name)));
-        let import = if is_table {
-            table::read(&text, resources, per, columns)
+        let import = if text.trim_ascii_start().starts_with('{') {
+            litellm::read(text, resources)
         } else {
-            litellm::read(&text, resources)
+            table::read(text, resources, per, columns)
         };
         let Import { mut prices, notes, header } = import.map_err(|problem| problem.located(name))?;
         columns.check_used(&header)?;

@@ -3,17 +3,17 @@
 
 mod combine;
 mod layout;
-mod numbers;
 mod selection;
 #[cfg(test)]
 mod tests;
-mod times;
 mod units;
+
+pub use quorate_base::table::times::DateOrder;
+use quorate_base::table::{numbers, times};
 
 pub use self::combine::Combine;
 use self::layout::{Layout, Row};
 use self::selection::Selection;
-pub use self::times::DateOrder;
 use self::units::Conversion;
 use super::series::Sample;
 
@@ -43,7 +43,8 @@ pub struct Table {
 struct Cells<'a> {
     row: &'a Row,
     time: times::Written,
-    value: numbers::Written,
+    value: numbers::Written<'a>,
+    unit: String,
     text: &'a str,
 }
 
@@ -74,17 +75,14 @@ pub fn read(text: &str, options: &Options) -> Result<Table, String> {
         ));
     }
     let mut values = Vec::with_capacity(all.len());
-    for Cells { row, time, value, text } in &all {
+    for Cells { row, time, value, unit, text } in &all {
         let time_ms = time.ms(order).ok_or_else(|| {
             layout.problem(row, &layout.time_of(row), "is no date in the order of the others")
         })?;
         let number = value.value(mark).ok_or_else(|| {
             layout.problem(row, text, &format!("is no number up to 1e100 with the decimal mark '{mark}'"))
         })?;
-        values.push((
-            *row,
-            Sample { time_ms, value: number * factors.get(value.unit.as_str()).unwrap_or(&1.0) },
-        ));
+        values.push((*row, Sample { time_ms, value: number * factors.get(unit.as_str()).unwrap_or(&1.0) }));
     }
     values.sort_by_key(|(_, sample)| sample.time_ms);
     let samples = match options.combine {
@@ -136,7 +134,7 @@ fn cells<'a>(
         for text in texts {
             let value =
                 numbers::Written::parse(text).ok_or_else(|| layout.problem(row, text, "is no number"))?;
-            all.push(Cells { row, time, value, text });
+            all.push(Cells { row, time, value, unit: value.unit(), text });
         }
     }
     warnings.extend(left_out(layout, "rows without a value", &missing));
@@ -146,8 +144,8 @@ fn cells<'a>(
 fn conversion<'a>(layout: &Layout, all: &'a [Cells<'_>], mark: char) -> Result<Conversion<'a>, String> {
     // Zero is the same in every unit, and dashboards write it as `0 B` or `0`.
     let sized = || all.iter().filter(|cells| cells.value.value(mark) != Some(0.0));
-    Conversion::of(sized().map(|cells| cells.value.unit.as_str())).map_err(|unit| {
-        let Cells { row, text, .. } = sized().find(|cells| cells.value.unit == unit).expect("a cell has it");
+    Conversion::of(sized().map(|cells| cells.unit.as_str())).map_err(|unit| {
+        let Cells { row, text, .. } = sized().find(|cells| cells.unit == unit).expect("a cell has it");
         layout.problem(
             row,
             text,

@@ -1,12 +1,12 @@
 //! The commands of a batch file: JSON objects one after the other, a JSON array of them, or the same as YAML.
 
-use std::io::BufRead;
+use std::fs::File;
+use std::io::Read as _;
 use std::path::Path;
 
 use prost::Message as _;
 use prost_reflect::MessageDescriptor;
 use quorate_base::text_file;
-use quorate_base::text_file::Decoder;
 use quorate_client::v1;
 use quorate_codec::fields::Writer;
 use quorate_document::problem::Problem;
@@ -30,27 +30,18 @@ pub(crate) struct Commands {
 impl Commands {
     /// Reads all of them, so that none is sent if one is malformed.
     pub(crate) fn read(file: &Path) -> Result<Self, Failure> {
-        let unreadable = |error| super::unreadable(file, &error);
-        let mut source = super::open(file).and_then(Decoder::new).map_err(unreadable)?;
-        // A file has an end, so its JSON is streamed and needs no limit.
-        let is_streamed =
-            file != Path::new("-") && file.is_file() && opens_json(source.fill_buf().map_err(unreadable)?);
-        let commands = if is_streamed {
-            Self::of(Documents::new(syntax::json(source), 0))
-        } else {
-            let bytes = text_file::read_bytes(source, limits::FILE_MIB);
-            Self::parse(&bytes.and_then(text_file::utf8).map_err(unreadable)?)
-        };
-        commands.map_err(|problem| Failure::Usage(format!("{}, {problem}", super::name_of(file))))
+        // A file has an end and JSON has no aliases, so such a batch needs no limit.
+        let is_json_file = file != Path::new("-")
+            && file.is_file()
+            && File::open(file)
+                .is_ok_and(|file| opens_json(text_file::stream(file).bytes().map_while(Result::ok)));
+        let text = super::text_of(file, if is_json_file { u64::MAX } else { limits::FILE_MIB })?;
+        Self::parse(&text).map_err(|problem| Failure::Usage(format!("{}, {problem}", super::name_of(file))))
     }
 
     pub(crate) fn parse(text: &str) -> Result<Self, String> {
-        let events =
-            if opens_json(text.as_bytes()) { syntax::json(text.as_bytes()) } else { syntax::any(text) };
-        Self::of(Documents::new(events, text.len()))
-    }
-
-    fn of(mut documents: Documents<'_>) -> Result<Self, String> {
+        let events = if opens_json(text.bytes()) { syntax::json(text) } else { syntax::any(text) };
+        let mut documents = Documents::new(events, text.len());
         let message = descriptor::<v1::BatchCommand>().map_err(super::in_words)?;
         let mut commands = Self::default();
         commands.add_all(&mut documents, &message).map_err(super::in_words)?;
@@ -91,6 +82,6 @@ impl Commands {
     }
 }
 
-fn opens_json(start: &[u8]) -> bool {
-    matches!(start.trim_ascii_start().first(), Some(b'{' | b'['))
+fn opens_json(mut bytes: impl Iterator<Item = u8>) -> bool {
+    matches!(bytes.find(|byte| !byte.is_ascii_whitespace()), Some(b'{' | b'['))
 }

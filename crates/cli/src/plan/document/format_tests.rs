@@ -95,8 +95,8 @@ fn size_nesting_and_aliases_are_limited() {
     ] {
         assert_refused(plan_from_document(&text), &[said, "limit"]);
     }
-    let endless = io::Read::chain(&b"{\"tag\":\""[..], io::repeat(b'1'));
-    let mut documents = Documents::new(syntax::json(BufReader::new(endless)), 0);
+    let long = format!("{{\"tag\":\"{}\"}}", "1".repeat(limits::ITEM_BYTES + 1));
+    let mut documents = Documents::new(syntax::json(&long), 0);
     assert_refused(documents.value().map_err(in_words), &["16 MiB"]);
 }
 
@@ -105,7 +105,7 @@ fn a_batch_may_be_lines_an_array_indented_or_yaml() {
     let one = r#"{"renew": {"hold_id": 1, "ttl": "1s"}}"#;
     let expected = vec![command_from_json(one).unwrap(); 2];
     for (text, lines) in [
-        (format!("{one}\n \n\u{feff}{one}"), [1, 3]),
+        (format!("{one}\n \n{one}"), [1, 3]),
         (format!("[\n{one},\n{one}\n]"), [2, 3]),
         (one.replace(": ", ":\n\t").replace("1,", "1.0,").repeat(2), [1, 4]),
         ("- &a {renew: {hold_id: 1, ttl_ms: 1e3}}\n---\nrenew: {hold_id: 1, ttl: 1s}".to_owned(), [1, 3]),
@@ -113,8 +113,19 @@ fn a_batch_may_be_lines_an_array_indented_or_yaml() {
         let Commands { commands, numbers } = Commands::parse(&text).expect(&text);
         assert_eq!((commands, numbers), (expected.clone(), lines.to_vec()), "{text}");
     }
-    for (bad, said) in [("{\"tag\": NaN}", "NaN"), ("{\"tag\": 1", "closing }"), ("{\"tag\" 1}", "colon")] {
-        assert_refused(Commands::parse(&format!("{one}\n\n{bad}")), &["line 3", said]);
+    for (bad, said) in [
+        ("{\"job\": \"ň\", \"tag\": NaN}", "line 3, column 21: is not JSON: expected value"),
+        ("{\"tag\": 1", "line 3, column 9: is not JSON: a closing bracket"),
+        (
+            "{\"tag\": 1\n{}",
+            "line 4, column 1: is not JSON: expected `,` or `}`, in the value that begins on line 3",
+        ),
+        ("{\"tag\" 1}", "line 3, column 8: is not JSON: expected `:`"),
+        ("{\"tag\": 1, }", "line 3, column 12: is not JSON: remove the comma"),
+        ("// later", "line 3, column 1: is a comment"),
+        ("{\"tag\": \"\\ud83e\"}", "line 3, column 9: is not JSON: the string has half"),
+    ] {
+        assert_refused(Commands::parse(&format!("{one}\n\n{bad}")), &[said]);
     }
 }
 
@@ -140,7 +151,7 @@ fn a_table_is_read_as_spreadsheets_save_it() {
         ("Quotas, 2026\n\nHard Limit\t\t RESOURCE \tScope\tOwner\tsoft\n\n\n12,5\t\tr\ta/b\tpat\t\n", 6),
         ("\"scope\", \"resource\", \"limit\"\n \n\"a/b\", \"r\", \"12.5\"\n", 3),
     ] {
-        assert!(table::is_table(Path::new("-"), text.as_bytes()), "{text}");
+        assert!(table::is_table(Path::new("-"), text), "{text}");
         assert_eq!(rows(text), Ok(vec![format!("{line} a/b r limit=12.5")]), "{text}");
     }
     for yaml in [
@@ -150,7 +161,7 @@ fn a_table_is_read_as_spreadsheets_save_it() {
         "scopes:\n# each with scope, resource, limit\n",
         "{\"a\":1,\"b\":2}",
     ] {
-        assert!(!table::is_table(Path::new("-"), yaml.as_bytes()), "{yaml}");
+        assert!(!table::is_table(Path::new("-"), yaml), "{yaml}");
     }
 }
 
@@ -223,5 +234,16 @@ fn other_rows_decide_an_ambiguous_number_or_date() {
     ] {
         let read = rows(&format!("scope;resource;limit;anchor\nTotal Rewards;r;1,000;1/2/2026\nb;r;{other}"));
         assert_eq!(read.unwrap()[0], format!("2 Total Rewards r {expected}"));
+    }
+}
+
+#[test]
+fn a_date_with_a_zone_and_words_that_only_resemble_a_date_are_left_alone() {
+    for anchor in ["1/31/2026 09:00 +0100", "2026-01-31T09:00:00Z", "45000", "Jan 31 26"] {
+        let read = rows(&format!("scope;resource;limit;anchor\na;r;1;{anchor}"));
+        assert_eq!(read.unwrap(), [format!("2 a r limit=1 anchor={anchor}")]);
+    }
+    for title in ["Valid from Mar 30", "From 1 2 4096", "Effective 1/1/1900"] {
+        assert_eq!(rows(&format!("{title}\nscope,resource,limit\na,r,1")).expect(title), ["3 a r limit=1"]);
     }
 }

@@ -49,13 +49,11 @@ mod write;
 use std::fmt::Display;
 use std::fs::File;
 use std::io;
-use std::io::{BufRead, BufReader};
 use std::path::{Path, PathBuf};
 
 use clap::Args;
 use prost_reflect::MessageDescriptor;
 use quorate_base::text_file;
-use quorate_base::text_file::Decoder;
 use quorate_client::v1;
 use quorate_client::v1::rejection::Reason;
 use quorate_codec::fields::Writer;
@@ -98,7 +96,7 @@ impl DocumentArgs {
         encoder.allows_empty = message.name() == "Inventory";
         for file in folder::files(&self.file, &folder::DOCUMENTS, false)? {
             let name = name_of(&file);
-            let text = text_file::utf8(bytes_of(&file)?).map_err(|error| unreadable(&file, &error))?;
+            let text = text_of(&file, limits::FILE_MIB)?;
             encoder = append(encoder, &name, &text, &message).map_err(|problem| problem.in_file(&name))?;
         }
         let Encoder { bytes, map, .. } = encoder;
@@ -141,18 +139,13 @@ pub(crate) fn name_of(file: &Path) -> String {
 }
 
 /// A file, or standard input for `-`.
-fn open(file: &Path) -> io::Result<Box<dyn BufRead>> {
-    Ok(if file == Path::new("-") {
-        Box::new(io::stdin().lock())
+fn text_of(file: &Path, most_mib: u64) -> Result<String, Failure> {
+    let text = if file == Path::new("-") {
+        text_file::read(io::stdin(), most_mib)
     } else {
-        Box::new(BufReader::with_capacity(64 << 10, File::open(file)?))
-    })
-}
-
-fn bytes_of(file: &Path) -> Result<Vec<u8>, Failure> {
-    let bytes =
-        open(file).and_then(Decoder::new).and_then(|text| text_file::read_bytes(text, limits::FILE_MIB));
-    bytes.map_err(|error| unreadable(file, &error))
+        File::open(file).and_then(|source| text_file::read(source, most_mib))
+    };
+    text.map_err(|error| unreadable(file, &error))
 }
 
 fn unreadable(file: &Path, error: &io::Error) -> Failure {
@@ -202,7 +195,7 @@ fn append(
 /// A message from one JSON value.
 fn parse_json<M: Described>(text: &str) -> Result<M, String> {
     let message = descriptor::<M>().map_err(in_words)?;
-    let (mut documents, mut bytes) = (Documents::new(syntax::json(text.as_bytes()), 0), Vec::new());
+    let (mut documents, mut bytes) = (Documents::new(syntax::json(text), 0), Vec::new());
     let mut read = || {
         documents.next_document()?.ok_or_else(nothing_in_it)?;
         Encoder::default().message(&message, &documents.value()?, 0, &mut Writer(&mut bytes))?;

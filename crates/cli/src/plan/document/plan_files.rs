@@ -11,10 +11,10 @@ use prost_reflect::{FieldDescriptor, MessageDescriptor};
 use quorate_client::{Client, v1};
 use quorate_codec::sha256::sha256;
 use quorate_describe::escape;
+use quorate_document::limits::FILE_MIB;
 use quorate_document::problem::{Position, Problem, nothing_in_it};
 use quorate_document::sheet::ColumnArgs;
 use quorate_document::syntax;
-use quorate_document::text::decode;
 use quorate_document::tree::{Documents, Node, Value};
 
 use super::manifest::{HardLimit, Manifests};
@@ -172,10 +172,9 @@ impl Loader {
     }
 
     fn file(&mut self, file: &Path, is_of_folder: bool, columns: &ColumnArgs) -> Result<(), Failure> {
-        let (name, bytes) = (super::name_of(file), super::bytes_of(file)?);
-        self.digest = sha256(&[&self.digest, &bytes]);
-        let (is_table, mut notes) = (table::is_table(file, &bytes), Vec::new());
-        let text = decode(bytes, is_table, &mut notes).map_err(|error| super::unreadable(file, &error))?;
+        let (name, text) = (super::name_of(file), super::text_of(file, FILE_MIB)?);
+        self.digest = sha256(&[&self.digest, text.as_bytes()]);
+        let (is_table, mut notes) = (table::is_table(file, &text), Vec::new());
         self.encoder.map.enter_file(&name);
         let is_blank = |line: &str| line.starts_with('#') || ["", "---"].contains(&line);
         let read = match is_table {

@@ -1,5 +1,6 @@
 //! The file of `price import`, as a plan of prices.
 
+use quorate_document::limits::FILE_MIB;
 use std::path::PathBuf;
 
 use clap::Args;
@@ -12,7 +13,7 @@ use quorate_document::tree::Node;
 
 use super::plan_files::{LoadedPlan, note};
 use super::read::Encoder;
-use super::{InFile as _, bytes_of, merge, name_of};
+use super::{InFile as _, merge, name_of, text_of};
 use crate::args::values;
 use crate::call::failure::Failure;
 use crate::call::pages::Extent;
@@ -38,7 +39,7 @@ pub(crate) struct PriceFile {
 
 impl PriceFile {
     pub(crate) fn load(&self, resources: &[v1::Resource]) -> Result<LoadedPlan, Failure> {
-        let (name, bytes) = (name_of(&self.file), bytes_of(&self.file)?);
+        let (name, text) = (name_of(&self.file), text_of(&self.file, FILE_MIB)?);
         let reader = PriceReader {
             name: &name,
             scope: self.scope.as_deref().unwrap_or_default(),
@@ -47,7 +48,7 @@ impl PriceFile {
             show_skipped: self.show_skipped,
             resources,
         };
-        let prices = reader.read(bytes, |text| note(&text)).map_err(Failure::Usage)?;
+        let prices = reader.read(&text, |text| note(&text)).map_err(Failure::Usage)?;
         let field = descriptor::<v1::Plan>()?.get_field_by_name("prices").expect("a plan has prices");
         let mut encoder = Encoder::default();
         encoder.map.enter_file(&name);

@@ -6,9 +6,8 @@ use std::path::Path;
 use quorate_base::table::{declared_separator, heading};
 use quorate_base::text_file::closest;
 use quorate_base::values::duration;
-use quorate_document::cell_amount::Notation;
-use quorate_document::cell_date::{DateOrder, is_future};
 use quorate_document::literal;
+use quorate_document::notation::{DateOrder, Notation, is_future};
 use quorate_document::problem::{Position, Problem, excerpt};
 use quorate_document::sheet::{
     ColumnArgs, Doubt, Sheet, check_text, has_word, is_amount, is_total, refused_remark, separators,
@@ -119,14 +118,14 @@ pub(super) struct Row {
 }
 
 /// Whether a file is a table: by its extension, or else by its first lines.
-pub(super) fn is_table(file: &Path, bytes: &[u8]) -> bool {
+pub(super) fn is_table(file: &Path, text: &str) -> bool {
     let extension = file.extension().and_then(|extension| extension.to_str()).map(str::to_ascii_lowercase);
     match extension.as_deref() {
         Some("csv" | "tsv") => return true,
         Some("yaml" | "yml" | "json") => return false,
         _ => {}
     }
-    let start = String::from_utf8_lossy(&bytes[..bytes.len().min(16 << 10)]);
+    let start = &text[..text.floor_char_boundary(16 << 10)];
     let Some(first) = start.lines().map(str::trim).find(|line| !line.is_empty() && !line.starts_with('#'))
     else {
         return false;
@@ -141,7 +140,7 @@ pub(super) fn is_table(file: &Path, bytes: &[u8]) -> bool {
     let is_yaml =
         first.contains(": ") || first.contains(":\t") || first.contains("\":") || first.ends_with(':');
     !first.starts_with(['{', '[', '-', '%'])
-        && (Sheet::find(&start, &ColumnArgs::default(), is_required).is_some()
+        && (Sheet::find(start, &ColumnArgs::default(), is_required).is_some()
             || !is_yaml && first.contains([',', ';', '\t']))
 }
 

@@ -6,7 +6,7 @@ use std::borrow::Cow;
 use std::collections::VecDeque;
 use std::fs::File;
 use std::io;
-use std::io::{BufReader, IsTerminal as _, Write};
+use std::io::{IsTerminal as _, Write};
 use std::path::PathBuf;
 
 use bytes::Bytes;
@@ -40,7 +40,7 @@ use crate::render::progress;
 const PAGES_UNDER_WAY: usize = 2;
 
 /// Far more than a checkpoint with all its signatures.
-const CHECKPOINT_MIB: usize = 1;
+const CHECKPOINT_MIB: u64 = 1;
 
 const EXPORT_HELP: &str = "\
 The export has all events from --from on, a signed checkpoint, and what connects the two, so that
@@ -436,8 +436,7 @@ impl VerifyArgs {
     pub(crate) async fn run(&self, output: &mut Output) -> Result<(), Failure> {
         let older = self.checkpoint.iter().map(|path| {
             let bad = |problem: String| Failure::Usage(format!("{}: {problem}", path.display()));
-            let text =
-                File::open(path).and_then(|file| text_file::read(BufReader::new(file), CHECKPOINT_MIB));
+            let text = File::open(path).and_then(|file| text_file::read(file, CHECKPOINT_MIB));
             // Blank lines around a note are not signed.
             let text = format!("{}\n", text.map_err(|error| bad(error.to_string()))?.trim());
             text.parse::<SignedNote>().map_err(|error| bad(error.to_string()))
@@ -449,7 +448,8 @@ impl VerifyArgs {
             return Err(Failure::Usage("--since is for reading an archive".to_owned()));
         }
         let snapshot = snapshot.map(|name| name.revision);
-        let (report, unchecked) = verify::verify_with_receipts(export, &self.key, &older, self.part)?;
+        let report = verify::verify(export, &self.key, &older, self.part)?;
+        let unchecked = report.unchecked_receipts;
         if output.is_json() {
             let mut json = report_json(&report, lineage, snapshot);
             json["unchecked_receipts"] = unchecked.into();

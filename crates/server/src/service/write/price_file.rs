@@ -3,7 +3,7 @@
 use std::collections::BTreeSet;
 
 use prost::Message as _;
-use quorate_base::text_file::{Decoder, read_bytes};
+use quorate_base::text_file;
 use quorate_codec::view;
 use quorate_document::limits::FILE_MIB;
 use quorate_document::prices::unit::Per;
@@ -76,11 +76,11 @@ fn parse(
         show_skipped: request.show_skipped,
         resources,
     };
-    let bytes = Decoder::new(&request.content[..]).and_then(|text| read_bytes(text, FILE_MIB));
-    let bytes = bytes.map_err(|error| Malformed::new("content", error.to_string()))?;
+    let text = text_file::read(&request.content[..], FILE_MIB)
+        .map_err(|error| Malformed::new("content", format!("{} cannot be read: {error}", reader.name)))?;
     let mut notes = Vec::new();
     let prices =
-        reader.read(bytes, |note| notes.push(note)).map_err(|problem| Malformed::new("content", problem))?;
+        reader.read(&text, |note| notes.push(note)).map_err(|problem| Malformed::new("content", problem))?;
     // A file may repeat a price, and a plan may not. Applying the plan refuses a contradiction.
     let mut seen = BTreeSet::new();
     let distinct = prices.into_iter().filter(|(_, price)| seen.insert(price.encode_to_vec()));

@@ -5,7 +5,6 @@ pub(crate) mod recommend;
 
 use std::fs::File;
 use std::io;
-use std::io::{BufRead, BufReader};
 use std::path::PathBuf;
 
 use clap::{ArgGroup, Args, Subcommand, ValueEnum};
@@ -23,7 +22,7 @@ use crate::call::failure::Failure;
 use crate::plan::document::renaming;
 use crate::render::output::{Output, fields, table};
 
-const MOST_MIB: usize = 64;
+const MOST_MIB: u64 = 64;
 
 /// A forecast learns from so many of the last steps: five weeks of minutes.
 const MOST_STEPS: usize = 50_400;
@@ -137,12 +136,11 @@ impl Source {
     }
 
     fn text(&self) -> io::Result<String> {
-        let source: Box<dyn BufRead> = match self.csv.as_os_str() == "-" {
-            true => Box::new(io::stdin().lock()),
-            false => Box::new(BufReader::new(File::open(&self.csv)?)),
-        };
-        let bytes = text_file::read_bytes(text_file::Decoder::new(source)?, MOST_MIB)?;
-        text_file::windows_1252(&bytes).map_or_else(|| text_file::utf8(bytes), Ok)
+        if self.csv.as_os_str() == "-" {
+            text_file::read(io::stdin(), MOST_MIB)
+        } else {
+            text_file::read(File::open(&self.csv)?, MOST_MIB)
+        }
     }
 
     fn read(&self) -> Result<csv::Table, Failure> {
