@@ -16,7 +16,7 @@ use quorate::client::{Client, ClientOptions, new_request_id, v1};
 use quorate_base::clock::SystemClock;
 use quorate_base::net::TcpNet;
 use quorate_base::rng::SystemRng;
-use quorate_config::{ClientSettings, Config, LogSettings, Member, PeerSettings, RaftSettings};
+use quorate_config::{Config, Member};
 use quorate_server::server;
 use quorate_store::rocks::RocksStore;
 use tokio::sync::oneshot;
@@ -44,18 +44,9 @@ async fn main() {
     });
     let member = Member { node_id: 1, client_address: client.clone(), peer_address: peer.clone() };
     let config = Config {
-        cluster: "bench".into(),
-        node_id: 1,
-        data_dir: Default::default(),
-        client: ClientSettings { listen: client.clone(), max_message_bytes: 4 << 20 },
-        peer: PeerSettings { listen: peer },
-        disk: Default::default(),
-        events: Default::default(),
         members: vec![member],
         max_clock_step_ms: 60_000,
-        workers: None,
-        raft: RaftSettings::default(),
-        log: LogSettings::default(),
+        ..Config::new("bench", 1, &client, &peer)
     };
     let parts = server::Parts {
         store: Box::new(RocksStore::new(folder.path().join("data"))),

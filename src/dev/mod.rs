@@ -12,7 +12,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use quorate_client::{Client, ClientError, ClientOptions};
-use quorate_config::{Config, DevArgs, HttpSettings, Settings};
+use quorate_config::{Config, DevArgs, HttpSettings};
 use quorate_engine::raft::identity::IdentityError;
 use quorate_server::server::ServerError;
 use tokio::sync::watch;
@@ -41,7 +41,7 @@ pub fn run(arguments: &DevArgs, endpoints: &[String]) -> Result<(), String> {
     // Bound first: the configuration needs the real port, and only this process may be told to form a cluster.
     let (clients, address) = bind(arguments.client_listen, "--client-listen")?;
     let (web, web_address) = bind_http(arguments)?;
-    let config =
+    let mut config =
         arguments.config(address).ok_or("there is no home directory for the data; give --data-dir")?;
     refuse_other_files(&config.data_dir)?;
     let (startup, startup_address) = bind((address.ip(), 0).into(), "--client-listen")?;
@@ -51,20 +51,19 @@ pub fn run(arguments: &DevArgs, endpoints: &[String]) -> Result<(), String> {
         is_ready: watch::Sender::new(false),
     });
     let greeting = greeting(&config, web_address, endpoints, arguments.demo);
-    let mut settings = Settings::from(config);
-    settings.http = Some(HttpSettings::new(web_address.to_string()));
+    config.http = Some(HttpSettings::new(web_address.to_string()));
     let demo = arguments.demo.then(Size::of_environment).transpose()?;
-    crate::node_runtime(&settings.node)?.block_on(serve(settings, net, startup_address, greeting, demo))
+    crate::node_runtime(&config)?.block_on(serve(config, net, startup_address, greeting, demo))
 }
 
 async fn serve(
-    settings: Settings,
+    config: Config,
     net: Arc<PreboundNet>,
     startup_address: SocketAddr,
     greeting: String,
     demo: Option<Size>,
 ) -> Result<(), String> {
-    let (address, data_dir) = (settings.node.client.listen.clone(), settings.node.data_dir.clone());
+    let (address, data_dir) = (config.client.listen.clone(), config.data_dir.clone());
     // Log time never goes back, so only new data can get a history.
     let history = demo.filter(|_| !has_store(&data_dir));
     let clock = Arc::new(history.map(LaggingClock::at_start_of_history).unwrap_or_default());
@@ -104,7 +103,7 @@ async fn serve(
             failure @ Err(_) = startup => started = failure,
         }
     };
-    Box::pin(crate::serve(settings, clock.clone(), net.clone(), stop))
+    Box::pin(crate::serve(config, clock.clone(), net.clone(), stop))
         .await
         .map_err(|error| explain(&error, &data_dir))?;
     started

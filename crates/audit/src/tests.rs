@@ -166,7 +166,7 @@ fn ledger() -> Ledger {
         let commands = [scope(&format!("acme/{amount}")), reserve("acme", amount)];
         let commands = commands.map(|message| command::decode(message).expect("a command"));
         let batch = ledger::command::Batch::new(commands.into()).expect("a batch");
-        ledger.requests(vec![ledger::Command::Batch(batch)]);
+        ledger.requests(vec![ledger::command::Action::Batch(batch).into()]);
     }
     let template = v1::ApplyTemplateRequest {
         scope: "acme/ml".into(),

@@ -50,6 +50,8 @@ pub struct Report {
     pub is_trusted: bool,
     /// The sizes of older checkpoints, all of which fit.
     pub older: Vec<u64>,
+    /// How many refunds have a receipt that was not checked, since their charges precede the export.
+    pub unchecked_receipts: u64,
 }
 
 /// Verifies an export. Signatures must be by one of `keys`; if there are none, those in the export are
@@ -63,21 +65,12 @@ pub fn verify(
     older: &[SignedNote],
     is_part: bool,
 ) -> Result<Report, AuditError> {
-    verify_with_receipts(reader, keys, older, is_part).map(|(report, _)| report)
-}
-
-/// Also counts the refunds whose receipts are unchecked, since their charges precede the export.
-pub fn verify_with_receipts(
-    reader: impl BufRead,
-    keys: &[NoteVerifier],
-    older: &[SignedNote],
-    is_part: bool,
-) -> Result<(Report, u64), AuditError> {
     replay::beside(|replay| {
         let unchecked = replay.receipts.unchecked.clone();
         let mut verification = Verification::new(keys, older, is_part, Some(replay))?;
         export::read(reader, |parsed| verification.take(parsed))?;
-        Ok((verification.finish()?, unchecked.get()))
+        let report = verification.finish()?;
+        Ok(Report { unchecked_receipts: unchecked.get(), ..report })
     })
 }
 
@@ -381,6 +374,7 @@ impl<'a> Verification<'a> {
             signer,
             is_trusted: !self.keys.is_empty(),
             older: self.older.iter().map(|older| older.size).collect(),
+            unchecked_receipts: 0,
         })
     }
 }

@@ -163,7 +163,7 @@ pub struct Plan {
     pub client: ClientOptions,
 }
 
-/// Settings beside the [`Plan`], which cannot gain fields: its users construct it with a literal.
+/// What varies the work of a [`Plan`], or the nodes that it runs on.
 #[derive(Debug, Clone, Default)]
 pub struct Options {
     /// Gives every reservation a distinct job and a random amount.
@@ -306,12 +306,7 @@ pub trait Observer: Send + Sync {
 ///
 /// [`BenchError`] when there is nothing to measure: no node answers or starts, or the tree cannot be
 /// made. What goes wrong with single calls is counted in the report.
-pub async fn measure(plan: &Plan, observer: Arc<dyn Observer>) -> Result<Report, BenchError> {
-    measure_with(plan, &Options::default(), observer).await
-}
-
-/// [`measure`] with [`Options`].
-pub async fn measure_with(
+pub async fn measure(
     plan: &Plan,
     options: &Options,
     observer: Arc<dyn Observer>,

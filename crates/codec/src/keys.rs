@@ -189,7 +189,8 @@ pub fn record(key: RowKey) -> Vec<u8> {
     bytes
 }
 
-/// Whether an earlier program has put rows under a key which belong under another now.
+/// Whether rows lie under a key of format 10 or less. A directory that was raised to format 12 keeps such keys until its
+/// first checkpoint.
 pub fn is_outdated(key: &[u8]) -> bool {
     matches!((key.first(), key.len()), (Some(7 | 8), 9) | (Some(9), 17))
 }

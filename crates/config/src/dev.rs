@@ -4,13 +4,12 @@ use std::net::{Ipv4Addr, SocketAddr};
 use std::path::PathBuf;
 
 use super::check::level_problem;
-use super::{
-    ClientSection, ClientSettings, Config, DiskSettings, EventSettings, LogSettings, Member, PeerSettings,
-    RaftSettings,
-};
+use super::{Config, DiskSettings, EventSettings, LogSettings, Member};
 
 /// Not "dev", which a real cluster may be called: the name is what tells their data directories apart.
 const CLUSTER: &str = "quorate-dev";
+
+const NODE_ID: u64 = 1;
 
 /// Nothing connects to the peer port of a single node, so the system picks a free one.
 const PEER_LISTEN: &str = "127.0.0.1:0";
@@ -58,23 +57,18 @@ impl DevArgs {
     pub fn config(&self, bound: SocketAddr) -> Option<Config> {
         let listen = bound.to_string();
         let member =
-            Member { node_id: 1, client_address: listen.clone(), peer_address: PEER_LISTEN.to_owned() };
+            Member { node_id: NODE_ID, client_address: listen.clone(), peer_address: PEER_LISTEN.to_owned() };
         Some(Config {
-            cluster: CLUSTER.to_owned(),
-            node_id: member.node_id,
             data_dir: self
                 .data_dir
                 .clone()
                 .or_else(|| default_data_dir(if self.demo { "demo" } else { "dev" }))?,
-            client: ClientSettings { listen, max_message_bytes: ClientSection::default().max_message_bytes },
-            peer: PeerSettings { listen: PEER_LISTEN.to_owned() },
             members: vec![member],
             max_clock_step_ms: MAX_CLOCK_STEP_MS,
-            workers: None,
             disk: DiskSettings { reserve_bytes: RESERVE_BYTES },
             events: EventSettings { max_age_ms: 0, max_count: if self.demo { DEMO_EVENTS } else { 0 } },
-            raft: RaftSettings::default(),
             log: LogSettings { level: self.log_level.clone(), ..LogSettings::default() },
+            ..Config::new(CLUSTER, NODE_ID, &listen, PEER_LISTEN)
         })
     }
 }

@@ -67,6 +67,10 @@ pub struct StartArgs {
     /// How to log, instead of `log.format`
     #[arg(long, env = "QUORATE_LOG_FORMAT", value_name = "FORMAT")]
     pub log_format: Option<LogFormat>,
+
+    /// Where REST, the dashboard and metrics are served, instead of `http.listen`
+    #[arg(long, env = "QUORATE_HTTP_LISTEN", value_name = "HOST:PORT")]
+    pub http_listen: Option<String>,
 }
 
 /// Everything a node is told before it starts. From [`load`] it is valid.
@@ -97,13 +101,6 @@ pub struct Config {
     pub raft: RaftSettings,
     /// What is logged, and how.
     pub log: LogSettings,
-}
-
-/// A [`Config`] with the optional sections. Those are here because programs build a `Config` field by field.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub struct Settings {
-    /// What every node needs.
-    pub node: Config,
     /// Scheduled backups.
     pub backup: Option<BackupSettings>,
     pub archive: Option<archive::ArchiveSettings>,
@@ -125,10 +122,22 @@ pub struct Settings {
     pub proxy: proxy::ProxySettings,
 }
 
-impl From<Config> for Settings {
-    fn from(node: Config) -> Self {
+impl Config {
+    /// What a file with only these keys says. It is not checked.
+    pub fn new(cluster: &str, node_id: u64, client_listen: &str, peer_listen: &str) -> Self {
         Self {
-            node,
+            cluster: cluster.to_owned(),
+            node_id,
+            data_dir: PathBuf::new(),
+            client: ClientSettings { listen: client_listen.to_owned(), ..ClientSettings::default() },
+            peer: PeerSettings { listen: peer_listen.to_owned() },
+            members: Vec::new(),
+            max_clock_step_ms: default_max_clock_step_ms(),
+            workers: None,
+            disk: DiskSettings::default(),
+            events: EventSettings::default(),
+            raft: RaftSettings::default(),
+            log: LogSettings::default(),
             backup: None,
             archive: None,
             proofs: archive::ProofSettings::default(),
@@ -145,7 +154,8 @@ impl From<Config> for Settings {
 }
 
 /// The side of the clients.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct ClientSettings {
     /// `host:port` to listen on.
     pub listen: String,
@@ -153,8 +163,15 @@ pub struct ClientSettings {
     pub max_message_bytes: usize,
 }
 
+impl Default for ClientSettings {
+    fn default() -> Self {
+        Self { listen: String::new(), max_message_bytes: 4_194_304 }
+    }
+}
+
 /// The side of the other nodes.
-#[derive(Debug, Clone, PartialEq, Eq)]
+#[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
+#[serde(default, deny_unknown_fields)]
 pub struct PeerSettings {
     /// `host:port` to listen on.
     pub listen: String,
@@ -283,74 +300,37 @@ fn lines(problems: &[Problem]) -> String {
 /// Reads the file, lays the overrides on it, and checks the result: all problems are reported,
 /// not just the first.
 pub fn load(args: &StartArgs) -> Result<Config, ConfigError> {
-    load_settings(args).map(|settings| settings.node)
-}
-
-/// As [`load`], with the optional sections.
-pub fn load_settings(args: &StartArgs) -> Result<Settings, ConfigError> {
-    load_with_http(args, None)
-}
-
-/// As [`load_settings`], with the value of `--http-listen`.
-pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Settings, ConfigError> {
     let path = &args.config;
     let text = source::read(path).map_err(|source| ConfigError::Read { path: path.clone(), source })?;
-    let mut file: File = toml::from_str(&text).map_err(|error| ConfigError::Parse {
+    let file: File = toml::from_str(&text).map_err(|error| ConfigError::Parse {
         path: path.clone(),
         problem: channels::explain(&text, &error),
     })?;
-    let (backup, metrics, mut http) = (file.backup.take(), file.metrics, std::mem::take(&mut file.http));
-    let (usage, archive, proofs) = (file.usage, file.archive.take(), file.proofs);
-    let costs = std::mem::take(&mut file.costs);
-    let envoy = std::mem::take(&mut file.envoy);
-    let proxy = std::mem::take(&mut file.proxy);
-    if let Some(listen) = http_listen {
-        listen.clone_into(&mut http.listen);
-    }
-    let http = Some(http).filter(|http| !http.listen.is_empty());
-    let mut security = Security {
-        tls: file.tls.take(),
-        auth: std::mem::take(&mut file.auth),
-        oidc: file.oidc.take(),
-        oidc_issuers: std::mem::take(&mut file.oidc_issuers),
-    };
-    security.resolve(path.parent().unwrap_or(path));
-    let mut channels = std::mem::take(&mut file.channels);
-    channels.iter_mut().for_each(|channel| channel.resolve(path.parent().unwrap_or(path)));
-    let config = file.overridden(args);
+    let mut config = file.overridden(args);
+    let folder = path.parent().unwrap_or(path);
+    config.security.resolve(folder);
+    config.channels.iter_mut().for_each(|channel| channel.resolve(folder));
 
+    let Config { backup, archive, data_dir, .. } = &config;
     let mut problems = check::check(&config);
-    problems.extend(backup.iter().flat_map(|backup| backup.problems(&config.data_dir)));
+    problems.extend(backup.iter().flat_map(|backup| backup.problems(data_dir)));
     if archive.is_none() && backup.as_ref().is_some_and(|backup| backup.omit_archived) {
         problems.push(("backup.omit_archived".to_owned(), "is set, but there is no [archive]".to_owned()));
     }
-    problems.extend(http.iter().flat_map(|http| http.problems(&config)));
-    problems.extend(metrics.problems());
-    problems.extend(usage.problems());
-    problems.extend(costs.problems());
+    problems.extend(config.http.iter().flat_map(|http| http.problems(&config)));
+    problems.extend(config.metrics.problems());
+    problems.extend(config.usage.problems());
+    problems.extend(config.costs.problems());
     problems.extend(archive.as_ref().and_then(|archive| archive.expiry_problem(&config.events)));
-    problems.extend(archive.iter().flat_map(|archive| archive.problems(&config.data_dir)));
-    problems.extend(envoy.problems());
-    problems.extend(security.problems());
-    problems.extend(channels::problems(&channels));
+    problems.extend(archive.iter().flat_map(|archive| archive.problems(data_dir)));
+    problems.extend(config.envoy.problems());
+    problems.extend(config.security.problems());
+    problems.extend(channels::problems(&config.channels));
     if problems.is_empty() {
-        return Ok(Settings {
-            node: config,
-            usage,
-            costs,
-            backup,
-            archive,
-            proofs,
-            http,
-            metrics,
-            security,
-            channels,
-            envoy,
-            proxy,
-        });
+        return Ok(config);
     }
     let located = |(key, mut problem): (String, String)| {
-        let origin = origin(args, http_listen, path, &key);
+        let origin = origin(args, path, &key);
         if let Some(line) = source::line(&text, &key).filter(|_| !origin.starts_with("--")) {
             problem = format!("{problem} (line {line})");
         }
@@ -360,12 +340,12 @@ pub fn load_with_http(args: &StartArgs, http_listen: Option<&str>) -> Result<Set
 }
 
 /// Where the value of `key` came from.
-fn origin(args: &StartArgs, http_listen: Option<&str>, path: &Path, key: &str) -> String {
+fn origin(args: &StartArgs, path: &Path, key: &str) -> String {
     let overridden = match key {
         "data_dir" => args.data_dir.is_some(),
         "client.listen" => args.client_listen.is_some(),
         "peer.listen" => args.peer_listen.is_some(),
-        "http.listen" => http_listen.is_some(),
+        "http.listen" => args.http_listen.is_some(),
         "max_clock_step_ms" => args.max_clock_step_ms.is_some(),
         "log.level" => args.log_level.is_some(),
         _ => false,
@@ -391,9 +371,9 @@ struct File {
     #[serde(default)]
     workers: Option<usize>,
     #[serde(default)]
-    client: ClientSection,
+    client: ClientSettings,
     #[serde(default)]
-    peer: PeerSection,
+    peer: PeerSettings,
     #[serde(default)]
     members: Vec<Member>,
     #[serde(default)]
@@ -434,28 +414,11 @@ fn default_max_clock_step_ms() -> u64 {
     10_000
 }
 
-#[derive(Debug, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct ClientSection {
-    listen: String,
-    max_message_bytes: usize,
-}
-
-impl Default for ClientSection {
-    fn default() -> Self {
-        Self { listen: String::new(), max_message_bytes: 4_194_304 }
-    }
-}
-
-#[derive(Debug, Default, Deserialize)]
-#[serde(default, deny_unknown_fields)]
-struct PeerSection {
-    listen: String,
-}
-
 impl File {
     fn overridden(self, args: &StartArgs) -> Config {
         let or = |given: &Option<String>, file: String| given.clone().unwrap_or(file);
+        let mut http = self.http;
+        http.listen = or(&args.http_listen, http.listen);
         Config {
             cluster: self.cluster,
             node_id: self.node_id,
@@ -475,6 +438,22 @@ impl File {
                 level: or(&args.log_level, self.log.level),
                 format: args.log_format.unwrap_or(self.log.format),
             },
+            backup: self.backup,
+            archive: self.archive,
+            proofs: self.proofs,
+            http: (!http.listen.is_empty()).then_some(http),
+            metrics: self.metrics,
+            usage: self.usage,
+            costs: self.costs,
+            security: Security {
+                tls: self.tls,
+                auth: self.auth,
+                oidc: self.oidc,
+                oidc_issuers: self.oidc_issuers,
+            },
+            channels: self.channels,
+            envoy: self.envoy,
+            proxy: self.proxy,
         }
     }
 }

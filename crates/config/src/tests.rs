@@ -97,11 +97,13 @@ fn what_is_given_on_the_command_line_wins_over_the_file() {
         max_clock_step_ms: Some(2_000),
         log_level: Some("debug".into()),
         log_format: Some(LogFormat::Json),
+        http_listen: Some("127.0.0.1:7301".into()),
     };
     let config = load_text(VALID, args).expect("valid");
     assert_eq!(config.data_dir, Path::new("elsewhere"));
     assert_eq!((config.client.listen.as_str(), config.peer.listen.as_str()), ("127.0.0.1:0", "[::1]:0"));
     assert_eq!(config.max_clock_step_ms, 2_000);
+    assert_eq!(config.http.expect("the flag turns it on").listen, "127.0.0.1:7301");
     assert_eq!(config.log, LogSettings { level: "debug".into(), format: LogFormat::Json });
 }
 

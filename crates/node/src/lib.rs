@@ -147,15 +147,13 @@ pub struct Parts {
     pub medium: Arc<dyn Medium>,
     /// With less than this free on it, what takes or adds is not decided.
     pub reserve_bytes: u64,
-}
-
-/// The retention settings that [`Parts`] cannot gain without a break.
-#[derive(Default)]
-pub struct Keeping {
-    pub usage: usage::Retention,
+    /// How long usage over time is kept.
+    pub usage_retention: usage::Retention,
     pub archive: Option<quorate_engine::archive::ArchiveSettings>,
+    /// The labels that the cost projection leaves out.
     pub drop_labels: Vec<String>,
     pub schedules_backups: bool,
+    /// Whether the event tree is pruned; by default, if the archive has every event.
     pub prunes_tree: Option<bool>,
 }
 
@@ -181,15 +179,6 @@ pub struct Node {
 impl Node {
     /// Begins to work; the tasks are added to `tasks` and end when the node is dropped.
     pub fn start(parts: Parts, tasks: &mut JoinSet<()>) -> Result<Arc<Self>, ProjectionError> {
-        Self::start_keeping(Keeping::default(), parts, tasks)
-    }
-
-    /// As [`Node::start`], with the retention of projections and an archive.
-    pub fn start_keeping(
-        keeping: Keeping,
-        parts: Parts,
-        tasks: &mut JoinSet<()>,
-    ) -> Result<Arc<Self>, ProjectionError> {
         let context = Arc::new(Context {
             role_changes: quorate_engine::raft::role_changes(&parts.raft),
             id: parts.id,
@@ -202,7 +191,7 @@ impl Node {
             faults: parts.faults,
             clock: parts.clock,
             rng: parts.rng,
-            archive: keeping.archive.clone().map(|settings| Arc::new(ArchiveReader::new(settings))),
+            archive: parts.archive.clone().map(|settings| Arc::new(ArchiveReader::new(settings))),
             read_pool: ReadPool::default(),
             tree_pins: Arc::default(),
             view_pins: Arc::default(),
@@ -222,7 +211,12 @@ impl Node {
         ));
         let watches = Arc::new(Watches::new(context.clone(), reads.clone()));
         let events = Arc::new(EventReader::new(context.clone(), reads.clone()));
-        let (projections, projector) = read::projections::open(context.clone(), &keeping)?;
+        let (projections, projector) = read::projections::open(
+            context.clone(),
+            parts.usage_retention,
+            &parts.drop_labels,
+            parts.prunes_tree,
+        )?;
         let tree = Arc::new(EventTree::new(context.clone(), projections.clone()));
 
         let verifier_key = parts.signer.verifier().to_string();
@@ -233,8 +227,7 @@ impl Node {
             projections.clone(),
             tree.clone(),
             signer.clone(),
-            keeping.schedules_backups
-                || keeping.archive.as_ref().is_some_and(|it| it.snapshot_interval_ms > 0),
+            parts.schedules_backups || parts.archive.as_ref().is_some_and(|it| it.snapshot_interval_ms > 0),
         ));
         let prover =
             Arc::new(Prover::new(context.clone(), reads.clone(), projections.clone(), tree.clone(), signer));
@@ -267,7 +260,7 @@ impl Node {
                 events.clone(),
                 projections.clone(),
             )),
-            archiver: keeping.archive.zip(context.archive.clone()).map(|(settings, reader)| {
+            archiver: parts.archive.zip(context.archive.clone()).map(|(settings, reader)| {
                 Arc::new(Archiver {
                     context: context.clone(),
                     settings,
@@ -333,7 +326,7 @@ impl Node {
             ownership,
             membership,
             formation,
-            usage_retention: keeping.usage,
+            usage_retention: parts.usage_retention,
             proposer,
             _background: background,
         }))
@@ -507,7 +500,7 @@ impl Node {
         about: About,
         least: Revision,
         deadline: Instant,
-        read: impl FnOnce(&dyn StateStore) -> Result<T, ProjectionError>,
+        read: impl FnOnce(&dyn quorate_store::Read) -> Result<T, ProjectionError>,
     ) -> Result<(T, Revision), Error> {
         self.projections.read_views(about, least, deadline, read).await
     }
@@ -555,13 +548,8 @@ impl Node {
         self.watches.events_from(from, limit).await
     }
 
-    /// Begins to watch.
-    pub async fn watch(self: &Arc<Self>, wanted: Wanted, deadline: Instant) -> Result<Watcher, NoEvents> {
-        self.watch_at_least(wanted, 0, deadline).await
-    }
-
-    /// As [`Node::watch`]; an initial snapshot is at least of revision `oldest`.
-    pub async fn watch_at_least(
+    /// Begins to watch. An initial snapshot is at least of revision `oldest`.
+    pub async fn watch(
         &self,
         wanted: Wanted,
         oldest: Revision,
@@ -602,7 +590,7 @@ impl Node {
     /// Reads the state store, unless a snapshot replaces it meanwhile.
     fn read_store<T>(
         &self,
-        read: impl FnOnce(&dyn quorate_store::StateStore) -> Result<T, quorate_store::StoreError>,
+        read: impl FnOnce(&dyn StateStore) -> Result<T, quorate_store::StoreError>,
     ) -> Result<T, Error> {
         let replica = &self.context.replica;
         let (generation, found) = (replica.generation(), read(&**replica.store()));
@@ -683,11 +671,6 @@ impl Node {
     /// The actor of the system principal.
     pub fn own_actor(&self) -> Arc<str> {
         background::retention::own_actor(&self.state())
-    }
-
-    /// Whether it has applied any log entry.
-    pub fn has_state(&self) -> bool {
-        self.epochs().get().has_state
     }
 
     /// The log time of the last entry that it has applied.

@@ -30,9 +30,6 @@ pub const FORMAT: u32 = 12;
 /// The newest storage format that this release opens.
 pub const NEWEST_FORMAT: u32 = 17;
 
-/// What has one of these numbers is read, too: it lacks only what is written since.
-const FORMATS_BEFORE: [u32; 5] = [7, 8, 9, 10, 11];
-
 /// What a message about damaged data says after "this node must be replaced", which takes a quorum.
 pub const WITHOUT_QUORUM: &str = "if no quorum has the data, run `quorate recover` on another survivor, \
     or `quorate backup restore`; see docs/operations/operations.md";
@@ -230,10 +227,8 @@ pub trait StateStore: Read {
     /// crash there is either the old content or the new.
     fn install(&self, received: Received) -> Result<(), StoreError>;
 
-    /// A cheap read-only snapshot of the writes so far; `None` from a store that has none.
-    fn pin(&self) -> Result<Option<Arc<dyn Read>>, StoreError> {
-        Ok(None)
-    }
+    /// A cheap read-only snapshot of the writes so far.
+    fn pin(&self) -> Result<Arc<dyn Read>, StoreError>;
 
     /// About how many bytes of the disk a space takes from a key on; 0 from a store that cannot tell.
     fn size_from(&self, _space: Space, _from: &[u8]) -> Result<u64, StoreError> {
@@ -274,9 +269,7 @@ pub trait Snapshot: Send + Sync + 'static {
     fn verify(&self) -> StoreFuture<()>;
 
     /// Opens it for reading by key. The snapshot must outlive what is returned.
-    fn open(&self) -> Result<Box<dyn Read>, StoreError> {
-        Err(StoreError::new("open a snapshot", "this kind of store cannot read one by key"))
-    }
+    fn open(&self) -> Result<Box<dyn Read>, StoreError>;
 }
 
 /// Takes in a snapshot, file by file.

@@ -40,7 +40,7 @@ fn main() -> ExitCode {
 }
 
 fn run() -> Result<(), String> {
-    let (_, Command::Start(arguments)) = cli::parse() else {
+    let Command::Start(arguments) = cli::parse().command else {
         return Err("this program has one verb: start".to_owned());
     };
     let config = config::load(&arguments).map_err(|error| error.to_string())?;
@@ -64,11 +64,14 @@ fn run() -> Result<(), String> {
         let told = signal(SignalKind::user_defined1());
         let mut told = told.map_err(|error| format!("listen for signals: {error}"))?;
         // Nobody asks it to stop: it is killed, or ends because of its disk.
-        let stop = async {
+        let disk_fails = async {
             told.recv().await;
             files.fail(true);
-            pending::<()>().await;
+            pending().await
         };
-        server::run(config, parts, stop).await.map_err(|error| error.to_string())
+        tokio::select! {
+            ended = server::run(config, parts, pending()) => ended.map_err(|error| error.to_string()),
+            never = disk_fails => never,
+        }
     })
 }

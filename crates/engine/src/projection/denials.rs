@@ -16,7 +16,7 @@ use quorate_ledger::{LogTime, Path, Revision};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
 use quorate_proto::v1::rejection::Reason;
-use quorate_store::{Space, StateStore};
+use quorate_store::{Read, Space};
 
 use super::upkeep::{Page, Upkeep};
 use super::views::{ViewBatch, Views};
@@ -267,18 +267,10 @@ fn decode(message: &storage::DenialCount) -> Count {
     Count { count: message.count, last: message.last_revision, time: message.last_ms }
 }
 
-/// What was not carried out in the hours that a time touches, at and below a scope or anywhere.
+/// What was not carried out in the hours that a time touches, at and below a scope or anywhere. Only the hourly counts
+/// that `is_shown` passes are added up.
 pub fn counts(
-    store: &dyn StateStore,
-    within: Option<&Path>,
-    span: (LogTime, LogTime),
-) -> Result<BTreeMap<Kind, Count>, ProjectionError> {
-    counts_where(store, within, span, |_, _| true)
-}
-
-/// The same of the hourly counts that `is_shown` passes.
-pub fn counts_where(
-    store: &dyn StateStore,
+    store: &dyn Read,
     within: Option<&Path>,
     (from, to): (LogTime, LogTime),
     is_shown: impl Fn(&Kind, &Count) -> bool,

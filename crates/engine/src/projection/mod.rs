@@ -142,7 +142,7 @@ pub fn all() -> Vec<Box<dyn Projection>> {
 /// The last event that every projection in a store has folded.
 pub(crate) fn least_revision(store: &dyn quorate_store::Read) -> Result<Revision, ProjectionError> {
     all().iter().try_fold(Revision::MAX, |least, projection| {
-        Ok(least.min(views::Views::of(store, projection.about()).revision()?.unwrap_or(0)))
+        Ok(least.min(views::Views::new(store, projection.about()).revision()?.unwrap_or(0)))
     })
 }
 

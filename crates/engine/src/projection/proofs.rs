@@ -19,7 +19,7 @@ use quorate_codec::proof::merkle;
 use quorate_codec::proof::merkle::{Edge, Hash, Nodes};
 use quorate_ledger::Revision;
 use quorate_proto::storage::v1::UpkeepCursor;
-use quorate_store::{Space, StateStore};
+use quorate_store::{Read, Space};
 
 use super::upkeep::Upkeep;
 use super::views::{ViewBatch, Views};
@@ -58,7 +58,7 @@ fn first_kept(views: &Views<'_>) -> Result<u64, ProjectionError> {
 }
 
 /// The keys of the pruned tiles in their space.
-pub fn pruned_keys(store: &dyn StateStore) -> Result<Range<Vec<u8>>, ProjectionError> {
+pub fn pruned_keys(store: &dyn Read) -> Result<Range<Vec<u8>>, ProjectionError> {
     let views = Views::new(store, ABOUT);
     Ok(views.key(&key(0, 1))..views.key(&key(0, first_kept(&views)?)))
 }
@@ -228,7 +228,7 @@ pub struct Tree<'a> {
 
 impl<'a> Tree<'a> {
     /// The tree in a store.
-    pub fn open(store: &'a dyn StateStore) -> Result<Self, ProjectionError> {
+    pub fn open(store: &'a dyn Read) -> Result<Self, ProjectionError> {
         let views = Views::new(store, ABOUT);
         let size = views.revision()?.unwrap_or(0);
         Ok(Self { views, size, restored: BTreeMap::new(), missed: AtomicU64::new(0) })

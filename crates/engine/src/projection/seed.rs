@@ -37,11 +37,11 @@ impl Seed {
 
     /// Returns the revision of the copied records. It discards those of another format.
     pub(crate) fn load(&mut self) -> Result<Revision, ProjectionError> {
-        match Views::of(&self.store, self.about).revision()? {
+        match Views::new(&self.store, self.about).revision()? {
             Some(revision) => self.revision = revision,
             None => self.store = Memory::default(),
         }
-        self.projection.load(&Views::of(&self.store, self.about))?;
+        self.projection.load(&Views::new(&self.store, self.about))?;
         Ok(self.revision)
     }
 
@@ -56,12 +56,12 @@ impl Seed {
             touched: &touched,
             happened: gist.happened()?,
         };
-        self.projection.fold(&Views::of(&self.store, self.about), &event)?;
+        self.projection.fold(&Views::new(&self.store, self.about), &event)?;
         if self.projection.records() >= FLUSH_AFTER_RECORDS { self.flush() } else { Ok(()) }
     }
 
     pub(crate) fn flush(&mut self) -> Result<(), ProjectionError> {
-        let (mut batch, views) = (Batch::default(), Views::of(&self.store, self.about));
+        let (mut batch, views) = (Batch::default(), Views::new(&self.store, self.about));
         if views.revision()?.unwrap_or(0) < self.revision {
             let mut part = ViewBatch::new(&mut batch, self.about);
             self.projection.write(&views, &mut part)?;

@@ -6,7 +6,7 @@ use quorate_codec::fields::Writer;
 use quorate_codec::keys::FORMAT;
 use quorate_codec::{Corrupt, local};
 use quorate_ledger::Revision;
-use quorate_store::{Batch, Read, Space, StateStore, StoreError};
+use quorate_store::{Batch, Read, Space, StoreError};
 
 use super::{About, ProjectionError};
 
@@ -24,11 +24,7 @@ pub struct Views<'a> {
 
 impl<'a> Views<'a> {
     /// Those of the projection with these properties.
-    pub fn new(store: &'a dyn StateStore, about: About) -> Self {
-        Self { store, about }
-    }
-
-    pub(super) fn of(store: &'a dyn Read, about: About) -> Self {
+    pub fn new(store: &'a dyn Read, about: About) -> Self {
         Self { store, about }
     }
 

@@ -165,10 +165,9 @@ impl AddressBook {
         entries.standing = Standing::Moved(member);
     }
 
-    /// A call to this address has arrived here. `None` is from a release that dials only what the membership says.
-    pub(super) fn reached_at(&self, dialed: Option<&str>) {
-        let is_own = |own: Member| dialed.is_none_or(|dialed| dialed == own.peer_address);
-        if self.is_waiting() && self.recorded(self.me).is_some_and(is_own) {
+    /// A call to this address has arrived here.
+    pub(super) fn reached_at(&self, dialed: &str) {
+        if self.is_waiting() && self.recorded(self.me).is_some_and(|own| own.peer_address == dialed) {
             self.admit_at_home();
         }
     }

@@ -11,7 +11,7 @@ use super::types::NodeId;
 
 /// The address that the caller dialed.
 pub(super) const DIALED: &str = "quorate-dialed";
-/// The caller's node id, incarnation and peer address. Absent from the release that supports version 12 alone.
+/// The caller's node id, incarnation and peer address. Absent from a caller that is no member.
 pub(super) const CALLER: &str = "quorate-caller";
 
 pub(super) fn waiting(me: NodeId) -> Status {
@@ -52,8 +52,8 @@ impl Interceptor for Fence {
     fn call(&mut self, request: Request<()>) -> Result<Request<()>, Status> {
         let (book, me) = (self.peers.address_book(), self.peers.me());
         let said = |key| request.metadata().get(key).map(|value| value.to_str().unwrap_or_default());
-        if self.is_raft || said(DIALED).is_some() {
-            book.reached_at(said(DIALED));
+        if let Some(dialed) = said(DIALED) {
+            book.reached_at(dialed);
         }
         if !self.is_raft {
             return Ok(request);
@@ -83,7 +83,7 @@ mod tests {
 
     #[test]
     fn after_a_move_the_process_at_the_old_address_is_refused() {
-        let peers = Peers::new(Arc::new(TcpNet), "main", 1);
+        let peers = Peers::new(Arc::new(TcpNet), "main", 1, Default::default());
         assert!(peers.address_book().reroute(2, None, Route { address: "new:1".into(), incarnation: 7 }));
         let call = |mut fence: Fence, caller: &str| {
             let mut request = Request::new(());

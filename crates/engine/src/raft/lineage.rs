@@ -1,6 +1,6 @@
 //! Keeps the nodes of different epochs apart: their logs have the same indexes and other content.
 //!
-//! The lineage travels as a suffix of the cluster's name, so that a release without epochs refuses the call too.
+//! The lineage travels as a suffix of the cluster's name.
 
 use crate::replica::epoch::Epochs;
 

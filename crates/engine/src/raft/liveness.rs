@@ -56,16 +56,6 @@ impl Liveness {
         evidence.lease_end = Instant::now() + backoff;
     }
 
-    /// Older releases ignore [`NO_QUORUM`], so such heartbeats must also be rare enough for their leases to expire.
-    pub(super) async fn withhold_heartbeat(&self, to: NodeId) {
-        let lease = self.lock().lease;
-        let until = Instant::now() + (3 * lease).min(SLACK / 2);
-        let is_withheld = |evidence: &Evidence| evidence.lacks_quorum && !evidence.failures.contains_key(&to);
-        while Instant::now() < until && is_withheld(&self.lock()) {
-            tokio::time::sleep(lease / 8).await;
-        }
-    }
-
     /// Stops the election timer while this node is the slow one: the leader sends no heartbeat before the last is answered.
     pub(super) fn pause(&self) -> Pause {
         self.lock().pauses += 1;

@@ -189,7 +189,6 @@ impl RaftNetworkV2<TypeConfig> for Network {
         let mut message = tonic::Request::new(wire::encode_append(&request));
         self.acknowledged.tell(self.target, &request.vote, &mut message);
         // Entries go by stream: only heartbeats come here.
-        self.liveness.withhold_heartbeat(self.target).await;
         if self.liveness.lock().lacks_quorum {
             message.metadata_mut().insert(NO_QUORUM, 1.into());
         }

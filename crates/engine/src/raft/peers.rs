@@ -12,7 +12,7 @@ use std::time::Duration;
 use hyper_util::rt::TokioIo;
 use quorate_base::keepalive::{Keepalive, NO_TIMEOUT};
 use quorate_base::net::{Net, Origin};
-use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
+use quorate_ledger::value::version::{NEWEST, OLDEST, OLDEST_SERVED, Version};
 use tonic::metadata::MetadataValue;
 use tonic::service::Interceptor;
 use tonic::service::interceptor::InterceptedService;
@@ -41,9 +41,9 @@ const CLUSTER: &str = "quorate-cluster";
 const FROM: &str = "quorate-from";
 const TO: &str = "quorate-to";
 const KEY: &str = "quorate-key";
-/// The cluster version that the caller has applied. A release that supports 12 alone accepts no other.
+/// The cluster version that the caller has applied.
 const FORMAT: &str = "quorate-format";
-/// The newest that the caller supports; if absent, the one above.
+/// The newest cluster version that the caller supports.
 const MAX_VERSION: &str = "quorate-max-version";
 
 /// What a connection is for. Each purpose has its own, so that a large transfer delays no
@@ -77,12 +77,7 @@ pub struct Peers {
 
 impl Peers {
     /// None yet; they are made when they are needed.
-    pub fn new(net: Arc<dyn Net>, cluster: &str, me: NodeId) -> Arc<Self> {
-        Self::at_version(net, cluster, me, SharedVersion::default())
-    }
-
-    /// The same for a node that knows its cluster version.
-    pub fn at_version(net: Arc<dyn Net>, cluster: &str, me: NodeId, version: SharedVersion) -> Arc<Self> {
+    pub fn new(net: Arc<dyn Net>, cluster: &str, me: NodeId, version: SharedVersion) -> Arc<Self> {
         let book = AddressBook::new(me);
         Arc::new(Self {
             net,
@@ -189,6 +184,14 @@ impl Peers {
     }
 }
 
+/// Why a node that does not support [`OLDEST_SERVED`] is refused.
+pub fn old_release(node: &str) -> String {
+    format!(
+        "node {node} runs a release before 0.1.2, which cannot run beside this one; stop all nodes, install this \
+         release on each, start them, and run: quorate cluster upgrade"
+    )
+}
+
 /// The root cause of a failed call.
 pub fn explain(status: &Status) -> String {
     let cause = std::iter::successors(status.source(), |&error| error.source()).last();
@@ -252,12 +255,8 @@ pub struct Recognize {
 
 impl Recognize {
     /// For this node, which signs with the key of this name.
-    pub fn new(cluster: &str, me: NodeId, key: &str, faults: Faults) -> Self {
-        Self { cluster: cluster.into(), me, key: key.into(), faults, version: SharedVersion::default() }
-    }
-
-    pub fn at_version(self, version: SharedVersion) -> Self {
-        Self { version, ..self }
+    pub fn new(cluster: &str, me: NodeId, key: &str, faults: Faults, version: SharedVersion) -> Self {
+        Self { cluster: cluster.into(), me, key: key.into(), faults, version }
     }
 
     fn check_versions(&self, request: &Request<()>, from: &str) -> Result<(), Status> {
@@ -272,17 +271,16 @@ impl Recognize {
             };
             request.metadata().get(key).map(parse).transpose()
         };
-        let (format, max_version) = (number(FORMAT)?, number(MAX_VERSION)?);
         let (me, ours) = (self.me, self.version.get());
-        let problem = match format {
-            None => format!("node {from} has storage format 8 or less, and node {me} needs {OLDEST} or more"),
-            Some(theirs) if !(OLDEST..=NEWEST).contains(&theirs) => format!(
+        let problem = match (number(FORMAT)?, number(MAX_VERSION)?) {
+            (None, _) | (_, None | Some(..OLDEST_SERVED)) => old_release(from),
+            (Some(theirs), _) if !(OLDEST..=NEWEST).contains(&theirs) => format!(
                 "node {from} is at cluster version {theirs}, and the release of node {me} supports {OLDEST} to {NEWEST}"
             ),
-            Some(theirs) if max_version.unwrap_or(theirs) < ours => {
+            (_, Some(max_version)) if max_version < ours => {
                 format!("the cluster is at version {ours}, which the release of node {from} does not support")
             }
-            Some(_) => return Ok(()),
+            _ => return Ok(()),
         };
         Err(Status::unavailable(problem))
     }
@@ -364,7 +362,7 @@ mod tests {
             };
             let mut request = introduce.call(Request::new(())).expect("it is introduced");
             call(&mut request);
-            let answer = Recognize::new("main", 1, "key", faults().0).at_version(NEWEST.into()).call(request);
+            let answer = Recognize::new("main", 1, "key", faults().0, NEWEST.into()).call(request);
             answer.map(drop).map_err(|status| status.message().to_owned())
         };
         assert_eq!(recognize(&|_| {}), Ok(()));
@@ -375,16 +373,17 @@ mod tests {
             (FORMAT, "11", "is at cluster version 11"),
             (FORMAT, "twelve", "quorate-format from node 2 is malformed: \"twelve\""),
             (MAX_VERSION, "", "quorate-max-version from node 2 is malformed"),
-            (MAX_VERSION, "12", "the release of node 2 does not support"),
+            (MAX_VERSION, "16", "the release of node 2 does not support"),
+            (MAX_VERSION, "15", "node 2 runs a release before 0.1.2"),
         ] {
             let refused = recognize(&|request| {
                 request.metadata_mut().insert(key, value.parse().expect("it can be told"));
             });
             assert!(refused.as_ref().is_err_and(|problem| problem.contains(says)), "{refused:?}");
         }
-        let released = recognize(&|request| drop(request.metadata_mut().remove(MAX_VERSION)));
-        assert!(released.is_err(), "a release that supports 12 alone is answered at {NEWEST}");
-        let refused = recognize(&|request| drop(request.metadata_mut().remove(FORMAT)));
-        assert!(refused.as_ref().is_err_and(|problem| problem.contains("8 or less")), "{refused:?}");
+        for missing in [FORMAT, MAX_VERSION] {
+            let refused = recognize(&|request| drop(request.metadata_mut().remove(missing)));
+            assert!(refused.as_ref().is_err_and(|problem| problem.contains("before 0.1.2")), "{refused:?}");
+        }
     }
 }

@@ -8,7 +8,7 @@ use quorate_base::long_work::aside;
 use quorate_base::panics::fatal;
 use quorate_ledger::Revision;
 use quorate_ledger::value::version::Version;
-use quorate_store::{Read, Snapshot, StoreError};
+use quorate_store::{Read, StoreError};
 use tokio::time::sleep;
 
 use super::Replica;
@@ -22,8 +22,6 @@ pub struct Frozen {
     /// How many restores and recoveries led to it.
     pub epoch: u64,
     pub(crate) store: Arc<dyn Read>,
-    /// From a store that cannot pin its content. Dropped after `store`, which reads it.
-    _copy: Option<Arc<dyn Snapshot>>,
 }
 
 impl Replica {
@@ -51,10 +49,6 @@ impl Replica {
         let state = &current.state;
         let (revision, version, epoch) = (state.revision(), state.version(), state.epoch_count());
         drop(current);
-        let (store, copy) = match self.store.pin()? {
-            Some(pinned) => (pinned, None),
-            None => self.store.snapshot().and_then(|copy| Ok((copy.open()?.into(), Some(copy))))?,
-        };
-        Ok(Some(Frozen { revision, version, epoch, store, _copy: copy }))
+        Ok(Some(Frozen { revision, version, epoch, store: self.store.pin()? }))
     }
 }

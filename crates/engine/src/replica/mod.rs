@@ -426,7 +426,7 @@ impl Replica {
             }
             Ok(opened) => (recovery::position(&*opened).map_err(io::Error::other)?, copy),
             Err(error) if error.is_corruption() => return Err(error.into()),
-            // Not every store can read its copies.
+            // Opening a copy may fail for lack of file descriptors.
             Err(_) => {
                 let current = self.current();
                 (current.position.clone(), self.store.snapshot()?)

@@ -46,7 +46,7 @@ async fn notes_that_wait_are_shown_and_come_along_with_a_snapshot(mut subject: S
             let resource = scope.accounts()[0].resource;
             let events: Vec<Revision> = (0..taken).map(|entry| first + entry * TEAMS + number).collect();
             assert_eq!(
-                history::revisions(store, &Quota(scope.id, resource), false, None, 99).unwrap(),
+                history::revisions(store, &Quota(scope.id, resource), None, false, None, 99).unwrap(),
                 events
             );
             let series =

@@ -7,7 +7,7 @@ use quorate_codec::keys;
 use quorate_engine::raft::types::Entry;
 use quorate_engine::replica::Replica as Applied;
 use quorate_ledger::Command;
-use quorate_ledger::command::{DeleteScope, NewPolicy, Release};
+use quorate_ledger::command::{Action, DeleteScope, NewPolicy};
 use quorate_ledger::state::RowKey;
 use quorate_ledger::tree::Enforcement;
 use quorate_store::{Space, StateStore};
@@ -55,13 +55,15 @@ fn step(index: u64, applied: &Applied) -> Entry {
     let hold = applied.read().holds_from(0).nth((index % 7) as usize).map(|hold| hold.id);
     let mut commands = vec![reserve_at(&team(at), 1 + index % 3), reserve_at(&team(at / 7), 1)];
     if let (Some(hold), false) = (hold, index.is_multiple_of(3)) {
-        commands.push(Command::Release(Release::all(hold)));
+        commands.push(Command::release(hold));
     }
     match index % 40 {
         11 => commands.push(set_quota(&team(at), limit(20 + index))),
         // Nothing is held there any more, or it is refused.
         23 => {
-            commands.push(Command::DeleteScope(DeleteScope { path: path(&team(at + 1)), recursive: false }));
+            commands.push(
+                Action::DeleteScope(DeleteScope { path: path(&team(at + 1)), recursive: false }).into(),
+            );
         }
         24 => commands.push(scope(&team(at - 30))),
         _ => {}

@@ -77,6 +77,10 @@ impl StateStore for Flaky {
         self.store.snapshot()
     }
 
+    fn pin(&self) -> Result<Arc<dyn Read>, StoreError> {
+        self.store.pin()
+    }
+
     fn receive(&self, files: Vec<SnapshotFile>) -> Result<Box<dyn SnapshotReceiver>, StoreError> {
         self.store.receive(files)
     }

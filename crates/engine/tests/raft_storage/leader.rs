@@ -6,7 +6,7 @@ use std::pin::Pin;
 use std::sync::{Arc, Mutex};
 use std::time::Duration;
 
-use futures_util::{Stream, StreamExt as _, stream};
+use futures_util::{StreamExt as _, stream};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use openraft::{EntryPayload, ReadPolicy};
 use quorate_base::net::{Connection, Listener, Net};
@@ -73,12 +73,10 @@ impl Other {
 
 #[tonic::async_trait]
 impl raft_server::Raft for Other {
-    type StreamAppendStream = Pin<Box<dyn Stream<Item = Result<peer::AppendReply, Status>> + Send>>;
-
     async fn stream_append(
         &self,
         requests: Request<Streaming<peer::AppendRequest>>,
-    ) -> Result<Response<Self::StreamAppendStream>, Status> {
+    ) -> Result<Response<tonic::codegen::BoxStream<peer::AppendReply>>, Status> {
         let (id, calls) = (self.id, self.calls.clone());
         let requests = requests.into_inner().take_while(|request| std::future::ready(request.is_ok()));
         // Those behind are seen before the first is answered.
@@ -197,7 +195,7 @@ async fn lead() -> (Raft, mpsc::UnboundedReceiver<Call>) {
     };
     let (faults, _reports) = raft::fault::faults();
     let (log, state) = (Log::open(opened.log).expect("a log"), Applied::open(opened.state).expect("a state"));
-    let peers = Peers::new(wires, "test", 1);
+    let peers = Peers::new(wires, "test", 1, Default::default());
     let leader =
         raft::start(1, "test", &settings, peers, faults, log, StateMachine(state)).await.expect("it starts");
     leader.initialize(members).await.expect("the cluster is formed");

@@ -14,7 +14,7 @@ use quorate_engine::raft::types::{Entry, SnapshotMeta};
 use quorate_engine::replica::events::OpenBlock;
 use quorate_engine::replica::point_in_time::PastError;
 use quorate_engine::replica::{Replica as Applied, keyframe};
-use quorate_ledger::command::{CreateScope, DeleteScope};
+use quorate_ledger::command::{Action, CreateScope, DeleteScope};
 use quorate_ledger::state::{Row, RowKey};
 use quorate_ledger::{Command, Labels, Path, RequestId, ResourceId, State};
 use quorate_store::{Batch, Space, StateStore};
@@ -260,7 +260,7 @@ async fn what_was_removed_is_refused_with_what_can_be_had(subject: Subject) {
     let kept = keys_of(&**applied.store(), Space::Events)[blocks.len()].clone();
     let compacted_at = keys::number(&kept).unwrap() - 1;
     let time = applied.log_time() + 1;
-    let compact = request(request_id(time, 1), "tester", Command::CompactEvents(compacted_at));
+    let compact = request(request_id(time, 1), "tester", Action::CompactEvents(compacted_at).into());
     apply(&applied, vec![normal(1, LENGTH + 1, batch::encode(&time.into(), &[compact]))]).await;
     change(&**applied.store(), |batch| batch.delete_range(Space::Events, vec![], kept.clone()));
     applied.store().flush().await.unwrap();
@@ -301,7 +301,7 @@ async fn what_was_let_go_of_and_is_still_there_leads_on(subject: Subject) {
     let expected = seen(&applied.read());
     let last = applied.read().revision();
     let time = applied.log_time() + 1;
-    let compact = request(request_id(time, 1), "tester", Command::CompactEvents(last));
+    let compact = request(request_id(time, 1), "tester", Action::CompactEvents(last).into());
     apply(&applied, vec![normal(1, LENGTH + 1, batch::encode(&time.into(), &[compact]))]).await;
     assert!(keyframes(&**applied.store()).iter().all(|frame| *frame < last), "only events lead there");
     assert!(past(&applied, last).await == expected);
@@ -326,12 +326,13 @@ fn trees(index: u64, command: impl Fn(Path) -> Command) -> Entry {
 
 fn planted(index: u64) -> Entry {
     trees(index, |path| {
-        Command::CreateScope(CreateScope::new(path, None, Labels::default(), None, None).expect("a scope"))
+        Action::CreateScope(CreateScope::new(path, None, Labels::default(), None, None).expect("a scope"))
+            .into()
     })
 }
 
 fn felled(index: u64) -> Entry {
-    trees(index, |path| Command::DeleteScope(DeleteScope { path, recursive: false }))
+    trees(index, |path| Action::DeleteScope(DeleteScope { path, recursive: false }).into())
 }
 
 /// Does something while the past is put together, when the first step is done.
@@ -388,7 +389,7 @@ async fn events_that_are_removed_in_the_middle_are_not_missed(subject: Subject) 
     let removed = async {
         assert!(applied.checkpoint().unwrap(), "from now on rows lead there, too");
         let time = applied.log_time() + 1;
-        let compact = request(request_id(time, 1), "tester", Command::CompactEvents(last));
+        let compact = request(request_id(time, 1), "tester", Action::CompactEvents(last).into());
         apply(&applied, vec![normal(1, 3, batch::encode(&time.into(), &[compact]))]).await;
         let kept = keys::block(last + 1).to_vec();
         change(&**applied.store(), |batch| batch.delete_range(Space::Events, vec![], kept));

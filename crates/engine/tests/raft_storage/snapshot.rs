@@ -118,7 +118,7 @@ impl Node {
             snapshot_after_bytes: 1 << 30,
             keep_entries: 10,
         };
-        let peers = Peers::new(Arc::new(TcpNet), "test", 2);
+        let peers = Peers::new(Arc::new(TcpNet), "test", 2, Default::default());
         let machine = StateMachine(Arc::clone(&applied));
         let log = Log::open(opened.log).unwrap();
         let (faults, _) = quorate_engine::raft::fault::faults();

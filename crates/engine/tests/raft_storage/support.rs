@@ -13,7 +13,7 @@ use quorate_engine::raft::types::{Entry, LogId, StoredMembership};
 use quorate_engine::raft::{Log, Member, Payload, StateMachine, TypeConfig, wire};
 use quorate_engine::replica::Replica as Applied;
 use quorate_engine::replica::events::OpenBlock;
-use quorate_ledger::command::{Commit, CreateScope, Line, NewLimit, NewPolicy, Release, Reserve, SetQuota};
+use quorate_ledger::command::{Action, CreateScope, Line, NewLimit, NewPolicy, Reserve, SetQuota};
 use quorate_ledger::{Command, Labels, Name, Path};
 use quorate_store::rocks::RocksStore;
 use quorate_store::simulated::{Disk, SimulatedStore};
@@ -127,8 +127,7 @@ pub fn history(length: u64) -> Vec<Entry> {
 }
 
 fn entry_of_history(index: u64) -> Entry {
-    let commit = |hold| Command::Commit(Commit::all(hold));
-    let release = |hold| Command::Release(Release::all(hold));
+    let (commit, release) = (Command::commit, Command::release);
     let commands = match index {
         0 => return joint_membership(1, 0),
         1 => vec![scope("acme"), scope("acme/ml")],
@@ -161,7 +160,7 @@ pub fn path(text: &str) -> Path {
 
 pub fn scope(text: &str) -> Command {
     let new = CreateScope::new(path(text), Some(name("team")), Labels::default(), None, None);
-    Command::CreateScope(new.expect("a scope"))
+    Action::CreateScope(new.expect("a scope")).into()
 }
 
 pub fn limit(amount: u64) -> NewPolicy {
@@ -169,7 +168,7 @@ pub fn limit(amount: u64) -> NewPolicy {
 }
 
 pub fn set_quota(scope: &str, policy: NewPolicy) -> Command {
-    Command::SetQuota(Box::new(SetQuota {
+    Action::SetQuota(Box::new(SetQuota {
         scope: path(scope),
         resource: name("concurrent_gpus"),
         policy,
@@ -177,6 +176,7 @@ pub fn set_quota(scope: &str, policy: NewPolicy) -> Command {
         effective_at: None,
         if_version: None,
     }))
+    .into()
 }
 
 fn reserve(amount: u64) -> Command {
@@ -191,7 +191,7 @@ pub fn reserve_at(scope: &str, amount: u64) -> Command {
         minimum: None,
         if_sequence: None,
     };
-    Command::Reserve(Reserve::new(vec![line]).expect("a reservation"))
+    Action::Reserve(Reserve::new(vec![line]).expect("a reservation")).into()
 }
 
 pub fn entry_of(index: u64, commands: Vec<Command>) -> Entry {

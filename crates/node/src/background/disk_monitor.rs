@@ -102,7 +102,7 @@ impl Others {
         let now = Instant::now();
         self.told.retain(|_, (_, at)| now.duration_since(*at) < HOLDS);
         for (id, v1::NodeStatus { disk_free_bytes, disk_nearly_full, .. }) in statuses {
-            // One of an older version tells nothing of its disk.
+            // A node that has just started has not looked at its disk yet.
             if disk_free_bytes > 0 || disk_nearly_full {
                 let disk = Disk { node: id, free_bytes: disk_free_bytes, is_nearly_full: disk_nearly_full };
                 self.told.insert(id, (disk, now));

@@ -1,5 +1,7 @@
 //! Membership changes: forming the cluster, and adding, promoting and removing nodes.
 
+use quorate_engine::raft::peers::old_release;
+use quorate_ledger::value::version::OLDEST_SERVED;
 use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
@@ -99,6 +101,9 @@ impl MemberChanges {
         if node.role() == v1::Role::Unreachable {
             let problem = node.problem;
             return Err(Error::refused(format!("node {id} does not answer ({problem}); start it first")));
+        }
+        if node.max_cluster_version < OLDEST_SERVED {
+            return Err(Error::refused(old_release(&id.to_string())));
         }
         // One that leads belongs to others, whether it has events or not.
         if node.role() == v1::Role::Leader || !self.tree.shares_events_with(id, &member, deadline).await? {

@@ -27,20 +27,19 @@ pub(super) fn status(state: &State, clock_ms: u64, bounds: &[v1::BoundStatus]) -
         warnings: Vec::new(),
         key_table_full_in_ms: state.key_table_full_in(clock_ms.max(state.time())),
     };
-    status.warnings.extend(short_window(&status, has_settings));
+    status.warnings.extend(short_window(&status));
     let of_keys = bounds.iter().filter(|bound| bound.name == KEYS && !bound.warning.is_empty());
     status.warnings.extend(of_keys.map(|bound| bound.warning.clone()));
     status
 }
 
 /// Only of a full table: a wrong clock shortens the window too, and has a warning of its own.
-fn short_window(status: &v1::IdempotencyStatus, has_settings: bool) -> Option<String> {
+fn short_window(status: &v1::IdempotencyStatus) -> Option<String> {
     let is_short = status.request_window_ms < WINDOW_MS;
     (is_short && Fill { used: status.request_table_used, limit: status.request_capacity }.is_nearly_full()).then(|| {
-        let upgrade = if has_settings { "" } else { "quorate cluster upgrade, then " };
         format!(
             "request ids are remembered for only {}, not an hour, because their table is full (capacity {}); a later \
-             retry is refused as expired. Use --key, or raise the capacity: {upgrade}quorate cluster settings \
+             retry is refused as expired. Use --key, or raise the capacity: quorate cluster settings \
              --request-capacity N",
             span_text(status.request_window_ms),
             status.request_capacity

@@ -14,7 +14,7 @@ use quorate_engine::raft::Faults;
 use quorate_engine::replica::Replica;
 use quorate_engine::{projection, replica};
 use quorate_ledger::Revision;
-use quorate_store::{Batch, StateStore, StoreError};
+use quorate_store::{Batch, Read, StateStore, StoreError};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
 
@@ -22,7 +22,7 @@ use super::rebuild::{Rebuild, Rebuilds};
 use super::snapshot::ReadSnapshot;
 use crate::archive::ArchiveReader;
 use crate::context::Context;
-use crate::{Error, ErrorKind, Keeping};
+use crate::{Error, ErrorKind};
 
 /// How long what was folded may wait before it is written, when nobody waits for it. What is written often, like
 /// the end of the event tree or a busy account, is then written once for many events; and the fewer of these
@@ -189,9 +189,10 @@ impl Worker {
 /// Takes up the projections of a node.
 pub(crate) fn open(
     context: Arc<Context>,
-    keeping: &Keeping,
+    retention: projection::usage::Retention,
+    drop_labels: &[String],
+    prunes_tree: Option<bool>,
 ) -> Result<(Arc<Projections>, Worker), ProjectionError> {
-    let &Keeping { usage: retention, prunes_tree, ref drop_labels, .. } = keeping;
     let runner = Runner::open(journal(&context.replica), projection::all_keeping(retention, drop_labels))?;
     let (progress, shown) = watch::channel(Report::of(&runner));
     let (wanted, asked) = watch::channel(0);
@@ -380,7 +381,7 @@ impl Projections {
         about: About,
         least: Revision,
         deadline: Instant,
-        read: impl FnOnce(&dyn StateStore) -> Result<T, ProjectionError>,
+        read: impl FnOnce(&dyn Read) -> Result<T, ProjectionError>,
     ) -> Result<(T, Revision), Error> {
         let late = || {
             Error::unavailable(format!(

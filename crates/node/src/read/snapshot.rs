@@ -5,10 +5,7 @@ use std::sync::atomic::{AtomicBool, Ordering};
 
 use bytes::Bytes;
 use quorate_base::read_pool::proceed;
-use quorate_store::{
-    Batch, Read, Received, Snapshot, SnapshotFile, SnapshotReceiver, Space, StateStore, StoreError,
-    StoreFuture, VisitAll,
-};
+use quorate_store::{Read, Space, StateStore, StoreError};
 use tokio::time::Instant;
 
 /// A scan reads the clock once for so many records.
@@ -22,8 +19,7 @@ pub(super) struct ReadSnapshot {
 
 impl ReadSnapshot {
     pub(super) fn of(store: &Arc<dyn StateStore>, deadline: Instant) -> Result<Self, StoreError> {
-        let store = store.pin()?.unwrap_or_else(|| Arc::clone(store) as Arc<dyn Read>);
-        Ok(Self { store, deadline, is_cancelled: AtomicBool::new(false) })
+        Ok(Self { store: store.pin()?, deadline, is_cancelled: AtomicBool::new(false) })
     }
 
     /// Whether its errors are no fault of the store.
@@ -69,36 +65,5 @@ impl Read for ReadSnapshot {
 
     fn last(&self, space: Space, from: &[u8], to: &[u8]) -> Result<Option<(Bytes, Bytes)>, StoreError> {
         self.check()?.last(space, from, to)
-    }
-}
-
-fn read_only<T>() -> Result<T, StoreError> {
-    Err(StoreError::new("use the snapshot of a read", "it can only be read by key"))
-}
-
-/// The released readers of projections take a whole store.
-impl StateStore for ReadSnapshot {
-    fn write(&self, _: Batch) -> Result<(), StoreError> {
-        read_only()
-    }
-
-    fn flush(&self) -> StoreFuture<()> {
-        Box::pin(async { read_only() })
-    }
-
-    fn visit_all(&self, _: &'static [Space], _: VisitAll) -> StoreFuture<()> {
-        Box::pin(async { read_only() })
-    }
-
-    fn snapshot(&self) -> Result<Arc<dyn Snapshot>, StoreError> {
-        read_only()
-    }
-
-    fn receive(&self, _: Vec<SnapshotFile>) -> Result<Box<dyn SnapshotReceiver>, StoreError> {
-        read_only()
-    }
-
-    fn install(&self, _: Received) -> Result<(), StoreError> {
-        read_only()
     }
 }

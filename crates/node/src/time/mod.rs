@@ -34,7 +34,6 @@ use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_engine::raft::peers::Purpose;
 use quorate_engine::raft::{Member, NodeId};
 use quorate_ledger::apply::{RefusedClock, Stamp};
-use quorate_ledger::value::rules::REQUEST_FLOOR;
 use quorate_ledger::{LogTime, State};
 use quorate_proto::peer::v1 as peer;
 use tokio::sync::Mutex;
@@ -69,11 +68,7 @@ impl Times {
     /// The timestamp for a new request id. Not log time: an id from the future would become the floor one day, and
     /// lock out every right clock.
     pub fn for_request_id(self, state: &State, principal: &str) -> u64 {
-        match self.locked_out_until(state, principal) {
-            // At version 12 such an id would be forgotten at once, and stand in the way of the rescue by an upgrade.
-            Some(first_ms) if REQUEST_FLOOR.holds_at(state.version()) => first_ms,
-            _ => self.day,
-        }
+        self.locked_out_until(state, principal).unwrap_or(self.day)
     }
 
     /// If ids made at the time of day are refused as expired: the first timestamp that is not.

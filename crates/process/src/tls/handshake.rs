@@ -87,11 +87,7 @@ impl Tls {
 /// In TLS 1.3 a client finishes before the server has judged its certificate. A node that accepts it sends its HTTP/2
 /// settings at once; without waiting for those, a refusal would look like a broken connection.
 pub(super) async fn confirm(mut stream: Box<TlsStream<Connection>>) -> io::Result<Connection> {
-    stream.fill_buf().await.map_err(|error| match error.kind() {
-        // Older releases send no alert.
-        io::ErrorKind::UnexpectedEof => io::Error::new(error.kind(), "it hung up on this node's certificate"),
-        _ => error,
-    })?;
+    stream.fill_buf().await?;
     Ok(Connection::new(*stream))
 }
 

@@ -20,8 +20,7 @@ use std::io;
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::future::LocalBoxFuture;
-use futures_util::future::try_join;
+use futures_util::future::{BoxFuture, try_join};
 use futures_util::{FutureExt as _, Stream};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_base::clock::Clock;
@@ -31,7 +30,7 @@ use quorate_base::rng::Rng;
 use quorate_codec::proof::signed_note;
 use quorate_codec::proof::signed_note::NoteSigner;
 use quorate_config::tls::Port;
-use quorate_config::{Config, HttpSettings, Settings};
+use quorate_config::{Config, HttpSettings};
 use quorate_engine::raft::fence::Fence;
 use quorate_engine::raft::identity::Identity;
 use quorate_engine::raft::peers::{MAX_MESSAGE_BYTES, Recognize};
@@ -118,53 +117,38 @@ pub enum ServerError {
 }
 
 /// Runs a node until `stop` completes or something breaks.
-pub async fn run(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Result<(), ServerError> {
-    run_with(config.into(), parts, stop).await
+pub fn run<'a>(
+    config: Config,
+    parts: Parts,
+    stop: impl Future<Output = ()> + Send + 'a,
+) -> BoxFuture<'a, Result<(), ServerError>> {
+    // Not generic, so that it is compiled in this crate: the program would otherwise get a second copy of the generic
+    // code of Raft, HTTP/2 and protobuf.
+    #[inline(never)]
+    fn boxed(
+        config: Config,
+        parts: Parts,
+        stop: BoxFuture<'_, ()>,
+    ) -> BoxFuture<'_, Result<(), ServerError>> {
+        Box::pin(serve(config, parts, stop))
+    }
+    boxed(config, parts, Box::pin(stop))
 }
 
-/// As [`run_with`], but compiled in this crate: the program would otherwise get a second copy of the generic code
-/// of Raft, HTTP/2 and protobuf.
-#[inline(never)]
-pub fn run_boxed(
-    settings: Settings,
-    parts: Parts,
-    stop: LocalBoxFuture<'_, ()>,
-) -> LocalBoxFuture<'_, Result<(), ServerError>> {
-    Box::pin(run_with(settings, parts, stop))
-}
-
-/// As [`run`], with the optional sections of the configuration.
-pub async fn run_with(
-    settings: Settings,
-    parts: Parts,
-    stop: impl Future<Output = ()>,
-) -> Result<(), ServerError> {
-    let Settings {
-        node: config,
-        usage,
-        backup,
-        archive,
-        proofs,
-        http,
-        metrics,
-        security,
-        channels,
-        envoy,
-        ..
-    } = settings;
-    let protection =
-        Protection::load(security, settings.proxy, &config, http.as_ref()).map_err(ServerError::Security)?;
-    let channels = Channels::open(&channels).map_err(ServerError::Channel)?;
+async fn serve(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Result<(), ServerError> {
+    let protection = Protection::load(&config).map_err(ServerError::Security)?;
+    let channels = Channels::open(&config.channels).map_err(ServerError::Channel)?;
     let peer_net = protection.peer_net(Arc::clone(&parts.net));
     planted::choose();
     // Before anything is touched: a second process on the same ports ends here.
     let clients = bind(&*parts.net, "client.listen", &config.client.listen).await?;
     let peers = bind(&*parts.net, "peer.listen", &config.peer.listen).await?;
-    let web = match http {
-        Some(http) => Some((bind(&*parts.net, "http.listen", &http.listen).await?, http)),
+    let web = match &config.http {
+        Some(http) => Some((bind(&*parts.net, "http.listen", &http.listen).await?, http.clone())),
         None => None,
     };
-    let metrics = Arc::new(Metrics::new(metrics, backup.as_ref().map(|backup| backup.interval_ms)));
+    let metrics =
+        Arc::new(Metrics::new(config.metrics, config.backup.as_ref().map(|backup| backup.interval_ms)));
 
     let Opened { log, state, medium } = parts.store.open()?;
     if let Some(verb) = raft::bootstrap::unfinished(&*log)? {
@@ -175,7 +159,8 @@ pub async fn run_with(
     }
     let identity = Identity { cluster: config.cluster.clone(), node_id: config.node_id };
     if !identity.owns(&*log)? {
-        let connections = Peers::new(Arc::clone(&peer_net), &config.cluster, config.node_id);
+        let connections =
+            Peers::new(Arc::clone(&peer_net), &config.cluster, config.node_id, Default::default());
         empty_disk_check::check(&connections, config.node_id, &members(&config)).await?;
     }
     let secret = match raft::identity::signing_key(&*log)? {
@@ -191,7 +176,7 @@ pub async fn run_with(
     #[cfg(feature = "planted-bugs")]
     drop(applied.local_clock.set(Arc::clone(&parts.clock)));
     let log = Log::open(if web.is_some() { metrics.time_syncs(log) } else { log })?;
-    let connections = Peers::at_version(peer_net, &config.cluster, config.node_id, applied.shared_version());
+    let connections = Peers::new(peer_net, &config.cluster, config.node_id, applied.shared_version());
 
     let (faults, mut reports) = raft::fault::faults();
     let raft = raft::start(
@@ -206,18 +191,7 @@ pub async fn run_with(
     .await?;
 
     let mut tasks = JoinSet::new();
-    let node = Node::start_keeping(
-        node::Keeping {
-            usage: projection::usage::Retention([
-                usage.minutes_max_age_ms,
-                usage.hours_max_age_ms,
-                usage.days_max_age_ms,
-            ]),
-            archive,
-            drop_labels: settings.costs.drop_labels,
-            schedules_backups: backup.is_some(),
-            prunes_tree: proofs.prune,
-        },
+    let node = Node::start(
         node::Parts {
             id: config.node_id,
             cluster: config.cluster.clone(),
@@ -236,6 +210,15 @@ pub async fn run_with(
             },
             medium,
             reserve_bytes: config.disk.reserve_bytes,
+            usage_retention: projection::usage::Retention([
+                config.usage.minutes_max_age_ms,
+                config.usage.hours_max_age_ms,
+                config.usage.days_max_age_ms,
+            ]),
+            archive: config.archive.clone(),
+            drop_labels: config.costs.drop_labels.clone(),
+            schedules_backups: config.backup.is_some(),
+            prunes_tree: config.proofs.prune,
         },
         &mut tasks,
     )?;
@@ -249,16 +232,21 @@ pub async fn run_with(
         RaftService::new(raft.clone(), log, Arc::clone(&applied), faults.clone()),
         &node,
         &connections,
-        Recognize::new(&config.cluster, config.node_id, &node.verifier_key(), faults.clone())
-            .at_version(applied.shared_version()),
+        Recognize::new(
+            &config.cluster,
+            config.node_id,
+            &node.verifier_key(),
+            faults.clone(),
+            applied.shared_version(),
+        ),
         wrong_port(&config),
     ));
     let (finish, finished) = watch::channel(());
     let health = Health::default();
     let service = Service::new(Arc::clone(&node), metrics, Arc::clone(&protection.gate))
         .with_channels(channels)
-        .with_envoy(envoy);
-    if let Some(backup) = backup {
+        .with_envoy(config.envoy.clone());
+    if let Some(backup) = config.backup.clone() {
         tasks.spawn(backup_schedule::run(Arc::clone(&node), service.clone(), parts.clock, backup));
     }
     if web.is_some() {
@@ -404,7 +392,7 @@ fn serve_peers<I: Stream<Item = io::Result<Connection>>>(
         std::future::ready(Ok(status.into_http::<tonic::body::Body>()))
     });
     let routes = routes.into_axum_router().fallback_service(to_clients);
-    // An append stream under backpressure must leave flow-control credit for the votes that older releases send beside it.
+    // A stream under backpressure must leave flow-control credit for the other calls on its connection.
     let router = listen::server(listen::SILENT_PEER)
         .initial_connection_window_size(2 * raft::peers::WINDOW_BYTES)
         .add_routes(routes.into());

@@ -4,9 +4,8 @@ use std::sync::Arc;
 
 use quorate_base::net::Net;
 use quorate_config::auth::oidc::Providers;
-use quorate_config::proxy::ProxySettings;
 use quorate_config::tls::{PeerNet, Port, Tls};
-use quorate_config::{Config, HttpSettings, Security, TlsMode, is_loopback};
+use quorate_config::{Config, TlsMode, is_loopback};
 use quorate_node::Node;
 use quorate_proto::v1;
 use tokio::task::JoinSet;
@@ -23,14 +22,10 @@ pub(super) struct Protection {
 }
 
 impl Protection {
-    pub(super) fn load(
-        security: Security,
-        proxy: ProxySettings,
-        config: &Config,
-        http: Option<&HttpSettings>,
-    ) -> Result<Arc<Self>, String> {
+    pub(super) fn load(config: &Config) -> Result<Arc<Self>, String> {
+        let (security, http) = (config.security.clone(), config.http.as_ref());
         let oidc = Providers::new(&security)?;
-        let proxies = Arc::new(Proxies::new(proxy, &security));
+        let proxies = Arc::new(Proxies::new(config.proxy.clone(), &security));
         let tls = security.tls.map(|tls| Tls::load(tls, &config.cluster, config.node_id)).transpose()?;
         let ports = [
             ("client.listen", Port::Grpc, &config.client.listen),

@@ -13,14 +13,14 @@ use quorate_base::panics::planting::{is_planted, plant};
 use quorate_base::rng::SystemRng;
 use quorate_client::{Client, ClientError, ClientOptions, new_request_id};
 use quorate_config::channels::ChannelSettings;
-use quorate_config::{DevArgs, HttpSettings, Settings};
+use quorate_config::{DevArgs, HttpSettings};
 use quorate_proto::v1;
 use quorate_store::simulated::{Disk, SimulatedStore};
 use tokio::io::{AsyncReadExt as _, AsyncWriteExt as _};
 use tokio::net::TcpStream;
 use tonic::Code;
 
-use super::{Parts, run_with};
+use super::{Parts, serve};
 
 struct PreboundNet([TcpListener; 2]);
 
@@ -53,9 +53,9 @@ async fn with_node(channels: Vec<ChannelSettings>, test: impl AsyncFnOnce(Client
         demo: false,
         log_level: "error".to_owned(),
     };
-    let mut settings = Settings::from(arguments.config(address).unwrap());
-    settings.http = Some(HttpSettings::new(web.to_string()));
-    settings.channels = channels;
+    let mut config = arguments.config(address).unwrap();
+    config.http = Some(HttpSettings::new(web.to_string()));
+    config.channels = channels;
     let parts = Parts {
         store: Box::new(SimulatedStore::new(Disk::new(1))),
         clock: Arc::new(SystemClock),
@@ -68,7 +68,7 @@ async fn with_node(channels: Vec<ChannelSettings>, test: impl AsyncFnOnce(Client
         create_scope(&client, "first", false).await.unwrap();
         test(client, web).await;
     });
-    Box::pin(run_with(settings, parts, stop)).await.unwrap();
+    Box::pin(serve(config, parts, stop)).await.unwrap();
 }
 
 async fn create_scope(client: &Client, path: &str, validate_only: bool) -> Result<u64, ClientError> {

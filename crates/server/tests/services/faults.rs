@@ -157,6 +157,10 @@ impl StateStore for FragilePart<dyn StateStore> {
         self.inner.snapshot()
     }
 
+    fn pin(&self) -> Result<Arc<dyn Read>, StoreError> {
+        Ok(Arc::new(FragilePart { inner: self.inner.pin()?, broken: self.broken.clone() }))
+    }
+
     fn receive(&self, files: Vec<SnapshotFile>) -> Result<Box<dyn SnapshotReceiver>, StoreError> {
         self.inner.receive(files)
     }

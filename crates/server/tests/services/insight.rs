@@ -1,6 +1,6 @@
 //! Forecasts, anomalies, trends and recommendations, after days that pass on a clock of the test.
 
-use quorate_config::{Settings, UsageSettings};
+use quorate_config::UsageSettings;
 use quorate_proto::v1::RecommendationKind as Kind;
 use quorate_proto::v1::insight_client::InsightClient;
 use quorate_store::rocks::RocksStore;
@@ -41,12 +41,12 @@ fn instances(scope: &str, amount: u64, ttl_ms: Option<u64>) -> v1::ReserveReques
 }
 
 impl Days {
-    async fn start(settings: Settings, store: Box<dyn Store>, clock: Arc<SetClock>, start_ms: u64) -> Self {
+    async fn start(settings: Config, store: Box<dyn Store>, clock: Arc<SetClock>, start_ms: u64) -> Self {
         let (stop, stopped) = oneshot::channel::<()>();
         let endpoint =
-            Channel::from_shared(format!("http://{}", settings.node.client.listen)).expect("an address");
+            Channel::from_shared(format!("http://{}", settings.client.listen)).expect("an address");
         let parts = parts(store, Arc::clone(&clock) as Arc<dyn Clock>);
-        let node = tokio::spawn(server::run_with(settings, parts, async move { drop(stopped.await) }));
+        let node = tokio::spawn(server::run(settings, parts, async move { drop(stopped.await) }));
         let deadline = Instant::now() + PATIENCE;
         let channel = loop {
             if let Ok(channel) = endpoint.connect().await {
@@ -59,11 +59,11 @@ impl Days {
         Self { clock, start_ms, insight: InsightClient::new(channel.clone()), channel, stop, node }
     }
 
-    fn settings() -> Settings {
-        Config { max_clock_step_ms: 400 * DAY_MS, ..config(4 << 20) }.into()
+    fn settings() -> Config {
+        Config { max_clock_step_ms: 400 * DAY_MS, ..config(4 << 20) }
     }
 
-    async fn on(settings: Settings, store: Box<dyn Store>, scopes: Vec<v1::PlannedScope>) -> Self {
+    async fn on(settings: Config, store: Box<dyn Store>, scopes: Vec<v1::PlannedScope>) -> Self {
         let start_ms = (SystemClock.now_ms() / DAY_MS + 2) * DAY_MS;
         let days = Self::start(settings, store, Arc::new(SetClock(AtomicU64::new(0))), start_ms).await;
         days.go_to(0);

@@ -28,7 +28,7 @@ use prost::Message as _;
 use quorate_base::clock::{Clock, SystemClock};
 use quorate_base::net::TcpNet;
 use quorate_base::rng::{Rng as _, SystemRng};
-use quorate_config::{ClientSettings, Config, LogSettings, Member, PeerSettings, RaftSettings};
+use quorate_config::{Config, Member};
 use quorate_proto::v1;
 use quorate_proto::v1::batch_command::Command;
 use quorate_proto::v1::cluster_client::ClusterClient;
@@ -137,18 +137,9 @@ fn configs(nodes: u64) -> Vec<Config> {
     let member = |node_id| Member { node_id, client_address: address(), peer_address: address() };
     let members: Vec<_> = (1..=nodes).map(member).collect();
     let config = |member: &Member| Config {
-        cluster: "bench".into(),
-        node_id: member.node_id,
-        data_dir: Default::default(),
-        client: ClientSettings { listen: member.client_address.clone(), max_message_bytes: 4 << 20 },
-        peer: PeerSettings { listen: member.peer_address.clone() },
-        disk: Default::default(),
-        events: Default::default(),
         members: members.clone(),
         max_clock_step_ms: 60_000,
-        workers: None,
-        raft: RaftSettings::default(),
-        log: LogSettings::default(),
+        ..Config::new("bench", member.node_id, &member.client_address, &member.peer_address)
     };
     members.iter().map(config).collect()
 }
@@ -267,7 +258,7 @@ async fn a_denial_says_in_words_when_it_fits() {
     let held = v1::ReserveRequest { ttl_ms: Some(600_000), ..reserve("6") };
     let held = bench.ledger.reserve(held).await.expect("room").into_inner();
     let denied = bench.ledger.reserve(reserve("6")).await.expect_err("no room");
-    let at = quorate_client::tell::utc(held.expires_at_ms);
+    let at = quorate_describe::utc(held.expires_at_ms);
     let said =
         format!("acme/ml  instances  hard limit 10, used 0, held 6, requested 6: short by 2; fits at {at}");
     assert!(denied.message().starts_with("denied: ") && denied.message().contains(&said), "{denied:?}");

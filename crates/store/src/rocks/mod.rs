@@ -49,7 +49,7 @@ use self::options::Shared;
 use self::recovery::Survey;
 use self::salvage::OnLoss;
 use self::state::RocksState;
-use super::{FORMAT, FORMATS_BEFORE, NEWEST_FORMAT, Opened, Store, StoreError};
+use super::{FORMAT, NEWEST_FORMAT, Opened, Store, StoreError};
 
 const OPEN: &str = "open the data directory";
 
@@ -104,8 +104,7 @@ impl RocksStore {
 
         let state = RocksState::open(data_dir, create, shared, Arc::clone(&lock))?;
         lock.verify_if_damaged(|| log.read_all(&|| true).and_then(|()| state.read_all()))?;
-        // Nothing is written of what an older program would not know before this is.
-        if format < Some(FORMAT) {
+        if format.is_none() {
             complete(data_dir)?;
         }
         let (log, state) = (Arc::new(RocksLog::start(log, high_water)?), Arc::new(state));
@@ -128,13 +127,16 @@ fn format_of(data_dir: &Path) -> Result<Option<u32>, StoreError> {
     let Some(name) = folder::read_file(OPEN, &path)? else {
         return Ok(None);
     };
-    let known =
-        FORMATS_BEFORE.into_iter().chain(FORMAT..=NEWEST_FORMAT).find(|known| name == name_of(*known));
-    known.map(Some).ok_or_else(|| {
-        let problem =
-            format!("{} says {:?}, which this version cannot read", path.display(), name.trim_end());
-        StoreError::new(OPEN, problem)
-    })
+    let (path, says) = (path.display(), name.trim_end());
+    let problem = match (7..=NEWEST_FORMAT).find(|format| name == name_of(*format)) {
+        Some(format @ FORMAT..) => return Ok(Some(format)),
+        Some(_) => format!(
+            "{path} says {says:?}, and this release opens format {FORMAT} and later; start the node once with \
+             release 0.1.2, which converts the directory, and then with this release"
+        ),
+        None => format!("{path} says {says:?}, which this version cannot read"),
+    };
+    Err(StoreError::new(OPEN, problem))
 }
 
 fn raise_format(data_dir: &Path, format: u32) -> Result<(), StoreError> {

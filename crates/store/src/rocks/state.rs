@@ -201,8 +201,8 @@ impl StateStore for RocksState {
         Ok(Box::new(Receiver::start(path, files, Arc::clone(&self.lock))?))
     }
 
-    fn pin(&self) -> Result<Option<Arc<dyn Read>>, StoreError> {
-        Ok(Some(Arc::new(Pinned::new(self.live(), |live| live.engine.pin()))))
+    fn pin(&self) -> Result<Arc<dyn Read>, StoreError> {
+        Ok(Arc::new(Pinned::new(self.live(), |live| live.engine.pin())))
     }
 
     fn size_from(&self, space: Space, from: &[u8]) -> Result<u64, StoreError> {

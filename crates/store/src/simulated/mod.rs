@@ -176,8 +176,8 @@ impl StateStore for SimulatedState {
         Ok(Arc::new(MemorySnapshot::of(&self.disk.state_tables(self.process)?)))
     }
 
-    fn pin(&self) -> Result<Option<Arc<dyn Read>>, StoreError> {
-        Ok(Some(Arc::new(crate::memory::Memory(self.disk.state_tables(self.process)?))))
+    fn pin(&self) -> Result<Arc<dyn Read>, StoreError> {
+        Ok(Arc::new(crate::memory::Memory(self.disk.state_tables(self.process)?)))
     }
 
     fn receive(&self, files: Vec<SnapshotFile>) -> Result<Box<dyn SnapshotReceiver>, StoreError> {

@@ -458,18 +458,13 @@ fn a_pointer_that_names_nothing_sensible_stops_the_open() {
 }
 
 #[test]
-fn a_directory_of_a_format_before_is_taken_over() {
+fn a_directory_of_formats_7_to_11_is_left_alone_for_the_release_that_converts_it() {
     let node = Node::new();
     drop(node.open());
-    let now = fs::read_to_string(node.path("FORMAT")).unwrap();
-    for before in ["quorate data 7\n", "quorate data 8\n", "quorate data 9\n"] {
-        fs::write(node.path("FORMAT"), before).unwrap();
-        drop(node.open());
-        assert_eq!(
-            fs::read_to_string(node.path("FORMAT")).unwrap(),
-            now,
-            "an older program would not know it"
-        );
+    for format in ["quorate data 7\n", "quorate data 11\n"] {
+        fs::write(node.path("FORMAT"), format).unwrap();
+        assert_says(&node.refusal(), "start the node once with release 0.1.2");
+        assert_eq!(fs::read_to_string(node.path("FORMAT")).unwrap(), format);
     }
 }
 

@@ -5,7 +5,7 @@ use std::io::{BufRead, Read};
 use clap::Args;
 use quorate_base::rng::{Rng as _, SystemRng};
 use quorate_codec::proof::signed_note::NoteVerifier;
-use quorate_config::{BackupSettings, Config, Settings, StartArgs, load_settings};
+use quorate_config::{BackupSettings, Config, StartArgs};
 use quorate_describe::utc;
 use quorate_engine::archive::export::Selection;
 use quorate_engine::archive::lineage::{Lineages, Tip};
@@ -107,14 +107,14 @@ impl Course<'_> {
 
 impl RestoreArgs {
     pub(crate) async fn run(&self, output: &mut Output) -> Result<(), Failure> {
-        let settings = load_settings(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
-        let configured = settings.archive.as_ref().map(|archive| &archive.store);
+        let config = quorate_config::load(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
+        let configured = config.archive.as_ref().map(|archive| &archive.store);
         let target = match (self.to_revision, self.to_time) {
             (Some(revision), _) => Target::Revision(revision),
             (None, Some(time)) => Target::Time(time.ms(crate::call::context::now_ms())),
             (None, None) => Target::End,
         };
-        let stores: Vec<_> = configured.into_iter().chain(&settings.backup).collect();
+        let stores: Vec<_> = configured.into_iter().chain(&config.backup).collect();
         let source = self.source(configured, &stores)?;
         let file = match archive_at(&self.file, &stores)? {
             None => Some(Header::peek(open_within(&self.file, &stores)?)?),
@@ -136,7 +136,7 @@ impl RestoreArgs {
                 if self.lineage.lineage.is_none() {
                     all.check_sole_ledger().map_err(BackupError::Refused)?;
                 }
-                let course = self.course(all, (all.oldest(), 0), &settings.node, target)?;
+                let course = self.course(all, (all.oldest(), 0), &config, target)?;
                 (course.snapshot(output)?, Some(course))
             }
         };
@@ -144,7 +144,7 @@ impl RestoreArgs {
             (_, Some(course)) => course.after(backup),
             (Some(all), None) => {
                 let own = (backup.lineage, backup.checkpoint.time);
-                course.insert(self.course(all, own, &settings.node, target)?).after(backup)
+                course.insert(self.course(all, own, &config, target)?).after(backup)
             }
             (None, None) if self.roll_forward && backup.archived_through > 0 => Err(BackupError::Refused(
                 "the backup's cluster had an archive, and this configuration has none; name it with --events"
@@ -152,18 +152,17 @@ impl RestoreArgs {
             )),
             (None, None) => Ok(export.map(|export| RollForward { export, target })),
         };
-        let restored =
-            restore(&settings.node, file, &self.key, whole.as_ref(), forward, SystemRng.secret()).await?;
+        let restored = restore(&config, file, &self.key, whole.as_ref(), forward, SystemRng.secret()).await?;
         let lineage = course.map(|Course(tip, _)| tip.lineage.id);
         let archive = match (whole, configured) {
             (None, Some(configured)) => Some(lineages(configured, ledger).await),
             (archive, _) => archive.map(Ok),
         };
         let mut warnings = omissions(&restored, archive, lineage);
-        if let Some(backups) = settings.backup.as_ref().filter(|_| lineage.is_none()) {
+        if let Some(backups) = config.backup.as_ref().filter(|_| lineage.is_none()) {
             let newest = async {
                 let own = locate(backups, ledger).await?;
-                Destination::newest_elsewhere(&own, &settings.node.cluster, restored.backup.lineage).await
+                Destination::newest_elsewhere(&own, &config.cluster, restored.backup.lineage).await
             };
             warnings.extend(match Box::pin(newest).await {
                 Ok(path) => {
@@ -182,14 +181,14 @@ impl RestoreArgs {
                 utc(restored.reached.time)
             ));
         }
-        if !settings.channels.is_empty() {
+        if !config.channels.is_empty() {
             warnings.push(
                 "this cluster will notify its channels, and can resolve the incidents of the original; for a drill, \
                  remove [[channels]] from the configuration before you start it"
                     .to_owned(),
             );
         }
-        self.show(output, &settings, &restored, lineage, &warnings)
+        self.show(output, &config, &restored, lineage, &warnings)
     }
 
     /// The archive to roll forward with.
@@ -240,12 +239,12 @@ impl RestoreArgs {
     fn show(
         &self,
         output: &mut Output,
-        settings: &Settings,
+        config: &Config,
         Restored { backup, reached, .. }: &Restored,
         lineage: Option<u64>,
         warnings: &[String],
     ) -> Result<(), Failure> {
-        let (config, revision, epoch) = (&settings.node, reached.revision, reached.epoch + 1);
+        let (revision, epoch) = (reached.revision, reached.epoch + 1);
         let others = config.members.iter().map(|member| member.node_id).filter(|id| *id != config.node_id);
         let others: Vec<_> = others.collect();
         if output.is_json() {
@@ -267,7 +266,7 @@ impl RestoreArgs {
             ids if ids.is_empty() => "start it".to_owned(),
             ids => format!("restore the other members ({ids}) from the same backup{flags}, and start all"),
         };
-        let has_destination = settings.backup.is_some() || settings.archive.is_some();
+        let has_destination = config.backup.is_some() || config.archive.is_some();
         let place = if has_destination {
             ", with a new folder lineage-ID for its backups and its archive"
         } else {

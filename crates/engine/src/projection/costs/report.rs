@@ -7,8 +7,7 @@ use quorate_codec::{Corrupt, local};
 use quorate_ledger::value::Sum;
 use quorate_ledger::{LogTime, Path, ResourceId};
 use quorate_proto::storage::v1 as storage;
-use quorate_store::{Read, StateStore};
-use rust_decimal::Decimal;
+use quorate_store::Read;
 
 use super::aggregate::{BASE, CONSUMER, family_for};
 use super::moves::Moves;
@@ -73,14 +72,14 @@ impl Entry<'_> {
 
 /// The costs at and below a scope.
 pub struct Report<'a> {
-    store: &'a dyn StateStore,
+    store: &'a dyn Read,
     scope: &'a str,
 }
 
 impl<'a> Report<'a> {
-    /// The costs of a subtree in a store.
-    pub fn open(store: &'a dyn StateStore, scope: &'a Path) -> Result<Self, ProjectionError> {
-        Ok(Self { store, scope: scope.as_str() })
+    /// The costs of a subtree in a store, which must not change while they are read.
+    pub fn new(store: &'a dyn Read, scope: &'a Path) -> Self {
+        Self { store, scope: scope.as_str() }
     }
 
     /// A time, rounded down to the minute, or to the hour or day where sums are rolled up.
@@ -104,16 +103,8 @@ impl<'a> Report<'a> {
         }
     }
 
-    /// The groups that cost something in a span, whose times are rounded down to their buckets; to 28 digits.
+    /// The groups that cost something in a span, whose times are rounded down to their buckets.
     pub fn sums(
-        &self,
-        by: &Grouping,
-        span: (LogTime, LogTime),
-    ) -> Result<BTreeMap<Group, Decimal>, ProjectionError> {
-        Ok(self.exact_sums(by, span)?.into_iter().map(|(group, sum)| (group, sum.approximate())).collect())
-    }
-
-    pub fn exact_sums(
         &self,
         by: &Grouping,
         span: (LogTime, LogTime),
@@ -147,8 +138,7 @@ impl<'a> Report<'a> {
         next_cut: &dyn Fn(LogTime) -> LogTime,
         visit: &mut dyn FnMut(&Entry<'_>),
     ) -> Result<(), ProjectionError> {
-        let pinned = self.store.pin()?;
-        let views = Views::of(pinned.as_deref().unwrap_or(self.store as &dyn Read), ABOUT);
+        let views = Views::new(self.store, ABOUT);
         let (cursor, mut moves) = (views.message(&[CURSOR])?.unwrap_or_default(), Moves::default());
         views.try_scan(&[MOVES], &[MOVES + 1], |key, value| moves.add(key, value).map(|()| true))?;
         let minutes = index::bucket(&cursor, minutes.start).start..index::bucket(&cursor, minutes.end).start;

@@ -6,7 +6,7 @@
 use quorate_codec::{Corrupt, local};
 use quorate_ledger::Revision;
 use quorate_proto::v1;
-use quorate_store::StateStore;
+use quorate_store::Read;
 
 use super::{WHAT, search};
 use crate::projection::ProjectionError;
@@ -25,7 +25,7 @@ pub(super) fn move_key(revision: Revision) -> Vec<u8> {
 
 /// As [`super::revisions`], of the requests that a quota denied, for lack of headroom or by a lock.
 pub fn revisions(
-    store: &dyn StateStore,
+    store: &dyn Read,
     quota: &v1::QuotaName,
     newest_first: bool,
     from: Option<Revision>,

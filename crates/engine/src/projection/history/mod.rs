@@ -33,7 +33,7 @@ use quorate_codec::{Corrupt, block, local};
 use quorate_ledger::{HoldId, ResourceId, Revision, ScopeId};
 use quorate_proto::storage::v1 as storage;
 use quorate_proto::v1;
-use quorate_store::{Space, StateStore};
+use quorate_store::{Read, Space};
 use smallvec::SmallVec;
 
 use self::ends::Ends;
@@ -318,20 +318,9 @@ fn actual_of(event: &[u8]) -> Result<Option<HoldId>, Corrupt> {
 }
 
 /// The revisions of the events of a subject after one, ascending, or before one, descending: at most
-/// `limit`.
+/// `limit`. If the subject is a hold, `made` is the revision that created it.
 pub fn revisions(
-    store: &dyn StateStore,
-    subject: &Subject,
-    newest_first: bool,
-    from: Option<Revision>,
-    limit: usize,
-) -> Result<Vec<Revision>, ProjectionError> {
-    revisions_since(store, subject, subject.hold(), newest_first, from, limit)
-}
-
-/// As [`revisions`], in any epoch: `made` is the revision that created a hold.
-pub fn revisions_since(
-    store: &dyn StateStore,
+    store: &dyn Read,
     subject: &Subject,
     made: Option<Revision>,
     newest_first: bool,

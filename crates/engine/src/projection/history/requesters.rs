@@ -8,7 +8,7 @@ use quorate_ledger::Revision;
 use quorate_proto::v1;
 use quorate_proto::v1::batch_command::Command;
 use quorate_proto::v1::rejection::Reason;
-use quorate_store::StateStore;
+use quorate_store::Read;
 
 use super::denied;
 use crate::projection::ProjectionError;
@@ -66,7 +66,7 @@ fn path_up(path: &str) -> impl Iterator<Item = &str> {
 }
 
 /// The revisions of the latest denials at and below a scope, newest first.
-pub fn latest(store: &dyn StateStore, scope: &str, limit: usize) -> Result<Vec<Revision>, ProjectionError> {
+pub fn latest(store: &dyn Read, scope: &str, limit: usize) -> Result<Vec<Revision>, ProjectionError> {
     let subtree = v1::QuotaName { scope: scope.to_owned(), resource: String::new() };
     denied::revisions(store, &subtree, true, None, limit)
 }

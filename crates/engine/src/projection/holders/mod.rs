@@ -18,7 +18,7 @@ use quorate_codec::Corrupt;
 use quorate_codec::event::stored;
 use quorate_codec::event::stored::Happened;
 use quorate_ledger::{Path, ResourceId};
-use quorate_store::{Space, StateStore};
+use quorate_store::{Read, Space};
 use rust_decimal::Decimal;
 
 use self::changes::Changes;
@@ -327,7 +327,7 @@ impl Projection for Holders {
 /// before actors, each in the order of their names. Only those behind `after`, which is what somebody took
 /// and who that was. Also tells whether there are more.
 pub fn largest(
-    store: &dyn StateStore,
+    store: &dyn Read,
     scope: &Path,
     resource: ResourceId,
     after: Option<&(Decimal, Holder)>,

@@ -67,7 +67,14 @@ pub(super) fn check_history(source: &Source) {
             for size in [1, 3, 1_000] {
                 let (mut found, mut from) = (Vec::<Revision>::new(), None);
                 loop {
-                    let page = history::revisions(&*source.store, &subject, newest_first, from, size);
+                    let page = history::revisions(
+                        &*source.store,
+                        &subject,
+                        subject.hold(),
+                        newest_first,
+                        from,
+                        size,
+                    );
                     let page = page.expect("a page");
                     found.extend(&page);
                     from = page.last().copied();
@@ -192,7 +199,7 @@ pub(super) fn check_holders(source: &Source) {
 }
 
 pub(super) fn check_denials(source: &Source) {
-    let counts = denials::counts(&*source.store, None, (0, u64::MAX)).expect("counts");
+    let counts = denials::counts(&*source.store, None, (0, u64::MAX), |_, _| true).expect("counts");
     let mut expected: BTreeMap<(String, String), u64> = BTreeMap::new();
     for event in source.events() {
         let Some(Body::Rejected(body)) = &event.body else { continue };

@@ -331,7 +331,7 @@ fn when_events_are_gone_the_tree_stays_and_is_not_made_from_less() {
     let first = source.events()[0].touched.first().map(|touched| touched.scope_id);
     assert_eq!(first, None);
     let acme = Subject::Quota(ledger::ScopeId(0), ledger::ResourceId(4));
-    let found = history::revisions(&*source.store, &acme, false, None, 10_000).expect("a history");
+    let found = history::revisions(&*source.store, &acme, None, false, None, 10_000).expect("a history");
     assert!(found.iter().all(|revision| *revision > through_revision) && !found.is_empty());
 
     // A tree that does not reach so far cannot be made any more.
@@ -494,10 +494,7 @@ fn costs_and_holders_follow_moves_and_deletions_whenever_they_were_written() {
             assert!(!matches!(last.body, Some(Body::Rejected(_))), "{last:?}");
         }
         run(&mut runner(&source));
-        let sums = |path: &Path, by| {
-            let report = costs::Report::open(&*source.store, path).expect("moves");
-            report.sums(&by, (0, u64::MAX)).expect("sums")
-        };
+        let sums = |path: &Path, by| cost_sums(&source, path, &by, (0, u64::MAX)).expect("sums");
         let state = source.state.lock().unwrap();
         let cost = state.resource_id(&ledger::Name::parse("cost_usd").unwrap()).expect("built in");
         for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
@@ -551,4 +548,15 @@ fn each_projection_has_a_name_and_a_number_of_its_own() {
         let others = abouts[position + 1..].iter();
         assert!(others.clone().all(|other| other.name != about.name && other.number != about.number));
     }
+}
+
+/// The sums of a cost report, to 28 digits.
+fn cost_sums(
+    source: &Source,
+    scope: &Path,
+    by: &costs::Grouping,
+    span: (u64, u64),
+) -> Result<BTreeMap<costs::Group, Decimal>, ProjectionError> {
+    let sums = costs::Report::new(&*source.store, scope).sums(by, span)?;
+    Ok(sums.into_iter().map(|(group, sum)| (group, sum.approximate())).collect())
 }

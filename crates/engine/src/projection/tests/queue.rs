@@ -43,7 +43,8 @@ fn a_grant_from_the_queue_belongs_to_the_hold_the_job_and_the_actor_that_waited(
     let expected = ["reserved preempted expired", "queued earmarked reserved", "queued dequeued"];
     for (subjects, expected) in holds.iter().zip(expected) {
         for subject in subjects {
-            let found = history::revisions(&*source.store, subject, false, None, 10).expect("a history");
+            let found = history::revisions(&*source.store, subject, subject.hold(), false, None, 10)
+                .expect("a history");
             assert_eq!(found.into_iter().map(kind).collect::<Vec<_>>().join(" "), expected, "{subject:?}");
         }
     }

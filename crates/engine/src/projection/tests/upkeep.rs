@@ -52,10 +52,7 @@ fn labelled(scope: &str, labels: &[(&str, String)]) -> Message {
 }
 
 fn total(source: &Source, scope: &str, span: (u64, u64)) -> Result<Decimal, ProjectionError> {
-    Ok(costs::Report::open(&*source.store, &Path::parse(scope).unwrap())?
-        .sums(&costs::Grouping::Scope, span)?
-        .values()
-        .sum())
+    Ok(cost_sums(source, &Path::parse(scope).unwrap(), &costs::Grouping::Scope, span)?.values().sum())
 }
 
 fn keys_of(source: &Source, about: About) -> Vec<Vec<u8>> {
@@ -168,10 +165,13 @@ fn only_the_records_of_removed_events_are_rolled_up_and_pruned() {
             state.scope_at(&Path::parse("acme").unwrap()).unwrap().id,
             state.resource_id(&ledger::Name::parse("cost_usd").unwrap()).unwrap(),
         );
-        let newest = history::revisions(&*source.store, &subject, true, None, 20).unwrap();
+        let newest = history::revisions(&*source.store, &subject, None, true, None, 20).unwrap();
         (
             spans.map(|span| {
-                (total(&source, "acme", span).unwrap(), denials::counts(&*source.store, None, span).unwrap())
+                (
+                    total(&source, "acme", span).unwrap(),
+                    denials::counts(&*source.store, None, span, |_, _| true).unwrap(),
+                )
             }),
             roots,
             newest,
@@ -205,8 +205,7 @@ fn spend_for(source: &Source, days: u64) -> Vec<(u64, [String; 3])> {
 type Sums = BTreeMap<costs::Group, Decimal>;
 
 fn by_label(source: &Source, label: &str, span: (u64, u64)) -> Result<Sums, ProjectionError> {
-    costs::Report::open(&*source.store, &Path::parse("acme").unwrap())?
-        .sums(&costs::Grouping::Label(label.into()), span)
+    cost_sums(source, &Path::parse("acme").unwrap(), &costs::Grouping::Label(label.into()), span)
 }
 
 fn has(key: &[u8], text: &str) -> bool {
@@ -222,7 +221,7 @@ fn aggregates_equal_the_spends_for_any_span_and_label() {
     upgrade(&source, 15);
     spends.extend(spend_for(&source, 45));
     let scope = Path::parse("acme").unwrap();
-    let report = costs::Report::open(&*source.store, &scope).unwrap();
+    let report = costs::Report::new(&*source.store, &scope);
     run(&mut runner);
     for turn in 0..150 {
         match turn {
@@ -248,7 +247,7 @@ fn packs_and_sweeps_change_no_report() {
         upgrade(&source, 15);
         let (mut runner, mut spends, mut paths) = (runner(&source), Vec::new(), ["acme/a", "acme/z"]);
         let scope = Path::parse("acme").unwrap();
-        let report = costs::Report::open(&*source.store, &scope).unwrap();
+        let report = costs::Report::new(&*source.store, &scope);
         for turn in 0..250 {
             source.now.fetch_add(
                 random.random_range(0..if turn % 40 == 0 { DAY } else { HOUR / 20 }),

@@ -1,7 +1,7 @@
 //! Usage as it is asked for: all periods of a time, without gaps.
 
 use quorate_ledger::{LogTime, ResourceId, ScopeId};
-use quorate_store::StateStore;
+use quorate_store::Read;
 use rust_decimal::Decimal;
 
 use super::{ABOUT, Head, Kept, Minutes, Over, Period, Periods, add, read_head, read_segment};
@@ -24,7 +24,7 @@ pub struct Bucket {
 /// What was taken of an account in all periods that begin in a time, without gaps, up to now. `now` is
 /// not before the last event.
 pub fn series(
-    store: &dyn StateStore,
+    store: &dyn Read,
     account: (ScopeId, ResourceId),
     period: Period,
     span: (LogTime, LogTime),
@@ -37,7 +37,7 @@ pub fn series(
 
 /// The [`series`] of each of several different accounts. Neighbours share one pass over their backlog.
 pub fn series_of_all(
-    store: &dyn StateStore,
+    store: &dyn Read,
     accounts: &[(ScopeId, ResourceId)],
     period: Period,
     span: (LogTime, LogTime),

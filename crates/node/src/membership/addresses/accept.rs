@@ -132,9 +132,7 @@ impl Addresses {
     /// Another process answers as the greeter's member. An older membership never stops a newer one.
     fn object_to_duplicate(&self, greeter: &Greeter, found: &Found, address: &str) -> Objection {
         let (me, id, newer) = (self.context.id, greeter.id, greeter.process.membership);
-        // An older release does not say what it has, so this node's own membership stands in.
-        if found.is_older_than(newer) || *found == Found::OlderRelease && *self.membership().log_id() < newer
-        {
+        if found.is_older_than(newer) {
             return Objection::ForNow(format!(
                 "node {me} finds another process of node {id} at {address}, which may have older data"
             ));

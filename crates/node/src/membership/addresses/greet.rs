@@ -9,7 +9,7 @@ use quorate_engine::raft::types::StoredMembership;
 use quorate_engine::raft::{Member, NodeId, wire};
 use quorate_proto::peer::v1 as peer;
 use tokio::time::{Instant, timeout};
-use tonic::{Code, Status};
+use tonic::Status;
 
 use super::Addresses;
 use super::clearance::is_cleared;
@@ -51,8 +51,7 @@ pub(crate) async fn run(addresses: Weak<Addresses>) {
     }
 }
 
-/// `None` from a release that knows no greetings.
-type Answer = Result<Option<peer::GreetReply>, String>;
+type Answer = Result<peer::GreetReply, String>;
 
 impl Addresses {
     fn is_urgent(&self) -> bool {
@@ -87,14 +86,12 @@ impl Addresses {
             join3(self.is_the_only_process(recorded), join_all(greetings), self.look_for_moves(&newest))
                 .await;
         let have_all_answered = answers.iter().all(|(_, answer)| answer.is_ok());
-        let outdated: BTreeSet<NodeId> =
-            answers.iter().filter(|(_, answer)| matches!(answer, Ok(None))).map(|(id, _)| *id).collect();
-        let Some(replies) = self.note(answers, is_elsewhere).filter(|_| is_alone) else { return };
+        let Some(replies) = self.note(answers).filter(|_| is_alone) else { return };
         if have_all_answered {
             self.book().hold_until(None);
         }
         self.learn(&replies, &membership);
-        let problem = self.settle(claim, recorded, &replies, &outdated).await;
+        let problem = self.settle(claim, recorded, &replies).await;
         let before = std::mem::replace(&mut self.state().problem, problem.clone());
         if let Some(problem) = problem.filter(|problem| Some(problem) != before.as_ref()) {
             tracing::warn!("{problem}");
@@ -157,7 +154,7 @@ impl Addresses {
         for address in &addresses {
             match self.greet_at(id, member, address, request.clone()).await {
                 Ok(mut reply) => {
-                    if let Some(reply) = reply.as_mut().filter(|reply| reply.problem.is_empty())
+                    if reply.problem.is_empty()
                         && let Some(failure) = failures.first()
                         && self.book().address_of(id, member) != *address
                     {
@@ -182,12 +179,7 @@ impl Addresses {
         request: peer::GreetRequest,
     ) -> Answer {
         let asked = async {
-            let reply = match self.dial(id, address)?.greet(request).await {
-                Err(status) if status.code() == Code::Unimplemented => {
-                    return self.check_older_release(id, &member.verifier_key, address).await.map(|()| None);
-                }
-                reply => reply?.into_inner(),
-            };
+            let reply = self.dial(id, address)?.greet(request).await?.into_inner();
             if !is_key_of(&reply.verifier_key, &member.verifier_key) {
                 return Err(Status::unavailable(other_data(id)));
             }
@@ -196,7 +188,7 @@ impl Addresses {
             if reply.must_stop {
                 self.stop(reply.problem.clone());
             }
-            Ok(Some(reply))
+            Ok(reply)
         };
         match timeout(GREET_TIMEOUT, asked).await {
             Ok(answer) => answer.map_err(|status| self.failed(address, &status)),
@@ -205,11 +197,7 @@ impl Addresses {
     }
 
     /// Keeps what went wrong for `cluster status`, and logs each change. `None` when this process has to stop.
-    fn note(
-        &self,
-        answers: Vec<(NodeId, Answer)>,
-        is_moving: bool,
-    ) -> Option<BTreeMap<NodeId, peer::GreetReply>> {
+    fn note(&self, answers: Vec<(NodeId, Answer)>) -> Option<BTreeMap<NodeId, peer::GreetReply>> {
         if self.book().is_retired() {
             return None;
         }
@@ -217,11 +205,7 @@ impl Addresses {
         let before = self.state().links.clone();
         for (id, answer) in answers {
             let problem = match answer {
-                Ok(Some(reply)) => replies.entry(id).or_insert(reply).problem.clone(),
-                Ok(None) if is_moving => {
-                    format!("node {id} must be upgraded: its release cannot accept a new address")
-                }
-                Ok(None) => String::new(),
+                Ok(reply) => replies.entry(id).or_insert(reply).problem.clone(),
                 Err(problem) => problem,
             };
             if !problem.is_empty() {
@@ -262,7 +246,6 @@ impl Addresses {
         claim: Option<Member>,
         recorded: &Member,
         replies: &BTreeMap<NodeId, peer::GreetReply>,
-        outdated: &BTreeSet<NodeId>,
     ) -> Option<String> {
         let own = self.book().own();
         let Some(claim) =
@@ -271,7 +254,7 @@ impl Addresses {
             return own.is_none().then(|| self.unreached(&recorded.peer_address));
         };
         if own.as_ref().is_none_or(|own| own.peer_address != claim.peer_address)
-            && let Err(problem) = self.check_cleared(&claim, own.as_ref(), replies, outdated).await
+            && let Err(problem) = self.check_cleared(&claim, own.as_ref(), replies).await
         {
             return Some(problem);
         }
@@ -308,7 +291,6 @@ impl Addresses {
         claim: &Member,
         own: Option<&Member>,
         replies: &BTreeMap<NodeId, peer::GreetReply>,
-        outdated: &BTreeSet<NodeId>,
     ) -> Result<(), String> {
         let (me, address) = (self.context.id, &claim.peer_address);
         let those = |is: &dyn Fn(&peer::GreetReply) -> bool| -> BTreeSet<NodeId> {
@@ -331,12 +313,10 @@ impl Addresses {
             return Ok(());
         }
         let missing = newest.voter_ids().filter(|id| *id != me && !accepted.contains(id));
-        let name =
-            |id| format!("node {id}{}", if outdated.contains(&id) { ", which must be upgraded" } else { "" });
         Err(format!(
             "node {me} waits for more voters to accept its new address {address} (missing: {}); see \"Changing \
              addresses\" in docs/operations/operations.md",
-            missing.map(name).collect::<Vec<_>>().join(", ")
+            missing.map(|id| format!("node {id}")).collect::<Vec<_>>().join(", ")
         ))
     }
 }

@@ -10,7 +10,6 @@ use quorate_engine::raft::types::LogId;
 use quorate_engine::raft::{Member, NodeId, wire};
 use quorate_proto::peer::v1 as peer;
 use quorate_proto::peer::v1::relay_client::RelayClient;
-use quorate_proto::v1;
 use tokio::time::timeout;
 use tonic::{Code, Status};
 
@@ -24,8 +23,6 @@ pub(super) const PROBE_TIMEOUT: Duration = Duration::from_secs(2);
 pub(super) enum Found {
     /// A process with the member's key, and the newest membership in its log.
     Process { incarnation: Incarnation, membership: Option<LogId> },
-    /// A process with the member's id and key, of a release that cannot say more.
-    OlderRelease,
     /// Nobody, or somebody else; and why.
     Nobody(String),
 }
@@ -42,7 +39,7 @@ impl Found {
 
     /// Whether the member runs there as another process than this one.
     pub(super) fn is_other_than(&self, incarnation: Incarnation) -> bool {
-        !matches!(self, Self::Nobody(_)) && !self.is(incarnation)
+        matches!(self, Self::Process { .. }) && !self.is(incarnation)
     }
 }
 
@@ -68,12 +65,7 @@ impl Addresses {
     ) -> Found {
         let request = peer::IdentifyRequest { rival: rival.map(Credentials::encode) };
         let asked = async {
-            let reply = match self.dial(id, address)?.identify(request).await {
-                Err(status) if status.code() == Code::Unimplemented => {
-                    return self.check_older_release(id, key, address).await.map(|()| Found::OlderRelease);
-                }
-                reply => reply?.into_inner(),
-            };
+            let reply = self.dial(id, address)?.identify(request).await?.into_inner();
             if !is_key_of(&reply.verifier_key, key) {
                 return Err(Status::unavailable(other_data(id)));
             }
@@ -90,30 +82,15 @@ impl Addresses {
         }
     }
 
-    /// Any gRPC server answers `Unimplemented`, so an older release has to show the member's id and key.
-    pub(super) async fn check_older_release(
-        &self,
-        id: NodeId,
-        key: &str,
-        address: &str,
-    ) -> Result<(), Status> {
-        let request = v1::StatusRequest { digest: false, local: true };
-        let node = match self.dial(id, address)?.status(request).await {
-            Err(status) if status.code() == Code::Unimplemented => None,
-            reply => reply?.into_inner().nodes.pop(),
-        };
-        match node.filter(|node| node.member.as_ref().is_some_and(|member| member.node_id == id)) {
-            Some(node) if is_key_of(&node.verifier_key, key) => Ok(()),
-            Some(_) => Err(Status::unavailable(other_data(id))),
-            None => Err(Status::unavailable("a gRPC server answers there, but it is no node's peer port")),
-        }
-    }
-
     /// Says why a call failed. A connection to the wrong process never breaks by itself, so it is dropped: the name
     /// may lead elsewhere by now.
     pub(super) fn failed(&self, address: &str, status: &Status) -> String {
         if status.source().is_none() {
             self.context.peers.disconnect(address);
+        }
+        if status.code() == Code::Unimplemented {
+            return "a gRPC server answers there, but it is no node's peer port, or the node's release is before 0.1.2"
+                .to_owned();
         }
         explain(status)
     }

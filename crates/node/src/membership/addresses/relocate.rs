@@ -61,11 +61,6 @@ impl Addresses {
     async fn check_runs_only_at(&self, id: NodeId, recorded: &Member, address: &str) -> Result<(), Error> {
         let incarnation = match self.probe(id, &recorded.verifier_key, address).await {
             Found::Process { incarnation, .. } => incarnation,
-            Found::OlderRelease => {
-                return Err(Error::refused(format!(
-                    "the release of node {id} cannot move; upgrade it first"
-                )));
-            }
             Found::Nobody(why) => {
                 return Err(Error::refused(format!(
                     "node {id} does not answer at {address} ({why}); start it there first, with its data directory"

@@ -271,7 +271,7 @@ impl BenchArgs {
         // Before the first node is started, which must not outlive this program.
         let mut stop = Stop::listen()?;
         let report = tokio::select! {
-            report = bench::measure_with(&plan, &options, observer) => report,
+            report = bench::measure(&plan, &options, observer) => report,
             signal = stop.wanted() => {
                 Err(BenchError::Plan(format!("stopped by {signal}: nothing was measured")))
             }

@@ -30,7 +30,7 @@ pub(super) async fn complete(
     let Some(given) = command.policy.as_ref().and_then(|policy| policy.autoscale.as_deref()) else {
         return Ok(command);
     };
-    // An older release sends the patch as it is.
+    // A first attempt that an older release decided has stored the patch as it is.
     match is_repeat(call, &command).await {
         Ok(true) => return Ok(command),
         Ok(false) | Err(Failure::Malformed(_)) => {}

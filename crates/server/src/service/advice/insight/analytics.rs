@@ -109,16 +109,15 @@ impl Service {
         if !is_counted {
             return Ok(None);
         }
-        let read = |store: &_| {
-            costs::Report::open(store, path)?.exact_sums(&Grouping::Resource, (span.start, span.end))
-        };
+        let read =
+            |store: &_| costs::Report::new(store, path).sums(&Grouping::Resource, (span.start, span.end));
         let (sums, _) = self.read_views(costs::ABOUT, survey.wanted, read).await?;
         Ok(Some(cost::ranked(&self.node.state(), sums)))
     }
 
     async fn projected_month(&self, survey: &Survey, path: &Path) -> Result<String, Failure> {
         let month = CostPeriod::of(&self.node.state(), path, survey.now, |every| every == Every::Month)?;
-        let read = |store: &_| month.project(&costs::Report::open(store, path)?);
+        let read = |store: &_| month.project(&costs::Report::new(store, path));
         Ok(self.read_views(costs::ABOUT, survey.wanted, read).await?.0.projected)
     }
 

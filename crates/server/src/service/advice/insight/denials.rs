@@ -60,8 +60,7 @@ impl Service {
         let is_own = |kind: &denials::Kind, count: &denials::Count| {
             kind.reason == "denied" && sight.as_of(count.last).is_none_or(|then| then.sees(&kind.scope))
         };
-        let read =
-            |store: &_| denials::counts_where(store, survey.within.as_ref(), (span.start, span.end), is_own);
+        let read = |store: &_| denials::counts(store, survey.within.as_ref(), (span.start, span.end), is_own);
         let (counts, _) = self.read_views(denials::ABOUT, survey.wanted, read).await?;
         let mut all: BTreeMap<_, Denied> = BTreeMap::new();
         for (kind, count) in counts {

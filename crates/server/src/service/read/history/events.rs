@@ -82,7 +82,7 @@ impl Service {
         let hold = request.filter.as_ref().map_or(0, |filter| filter.hold_id);
         let (epoch_id, wanted) = (request.epoch_id, wanted(request)?);
         let start = wanted.start;
-        let watcher = self.node.watch_at_least(wanted, guard.oldest_snapshot(), caller.deadline).await;
+        let watcher = self.node.watch(wanted, guard.oldest_snapshot(), caller.deadline).await;
         // Only now: this node has reached the position, or knows that the cluster has not.
         if let (Start::Revision(from), Ok(_) | Err(NoEvents::NotReached { .. })) = (start, &watcher) {
             self.check_position(from, epoch_id.or_else(|| self.epoch_known_by(hold, from)))?;

@@ -10,7 +10,6 @@ use quorate_ledger::{Malformed, ResourceId, Revision, ScopeId};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
 use quorate_proto::v1::get_history_request::Of;
-use quorate_store::StateStore;
 use rust_decimal::Decimal;
 use tokio::time::Instant;
 
@@ -78,7 +77,7 @@ impl Service {
         &self,
         about: About,
         wanted: Wanted,
-        read: impl FnOnce(&dyn StateStore) -> Result<T, ProjectionError>,
+        read: impl FnOnce(&dyn quorate_store::Read) -> Result<T, ProjectionError>,
     ) -> Result<(T, Revision), Failure> {
         let read = self.node.read_views(about, wanted.revision, wanted.deadline, read).await;
         read.map_err(Failure::from)
@@ -181,8 +180,7 @@ impl Service {
             (Subject::Hold(_), None) => Ok(Vec::new()),
             _ => {
                 let newest_first = request.newest_first;
-                let mut found =
-                    history::revisions_since(store, &subject, made, newest_first, from, size + 1)?;
+                let mut found = history::revisions(store, &subject, made, newest_first, from, size + 1)?;
                 if let Some(quota) = &denied {
                     found.extend(history::denied::revisions(store, quota, newest_first, from, size + 1)?);
                     found.sort_by(|one, other| if newest_first { other.cmp(one) } else { one.cmp(other) });
@@ -290,7 +288,7 @@ impl Service {
         let is_own = |kind: &denials::Kind, count: &denials::Count| {
             sight.as_of(count.last).is_none_or(|then| then.sees(&kind.scope))
         };
-        let read = |store: &_| denials::counts_where(store, within.as_ref(), (request.from_ms, to), is_own);
+        let read = |store: &_| denials::counts(store, within.as_ref(), (request.from_ms, to), is_own);
         let (counts, revision) = self.read_views(denials::ABOUT, wanted, read).await?;
         let mut counts: Vec<_> = counts.into_iter().collect();
         counts.sort_by_key(|(_, count)| std::cmp::Reverse(count.count));

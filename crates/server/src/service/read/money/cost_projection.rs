@@ -100,7 +100,7 @@ impl CostPeriod {
     ) -> Result<v1::CostProjection, ProjectionError> {
         let charges = match self.used {
             Some(_) if self.rates.is_empty() => BTreeMap::new(),
-            _ => report.exact_sums(&Grouping::Resource, (self.window.start, LogTime::MAX))?,
+            _ => report.sums(&Grouping::Resource, (self.window.start, LogTime::MAX))?,
         };
         Ok(self.projection(&charges))
     }

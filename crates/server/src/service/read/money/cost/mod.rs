@@ -97,10 +97,10 @@ impl Service {
         let now = self.now_ms();
         let period = CostPeriod::of(&self.node.state(), &path, now, |_| true)?;
         let read = |store: &_| {
-            let report = costs::Report::open(store, &path)?;
+            let report = costs::Report::new(store, &path);
             let (sums, tally) = match &invoice {
                 Some(invoice) => (BTreeMap::new(), invoice.tally(&report, span)?),
-                None => (report.exact_sums(&by, span)?, Tally::default()),
+                None => (report.sums(&by, span)?, Tally::default()),
             };
             Ok((sums, tally, period.project(&report)?, report.rounded(from)?, report.rounded(to)?))
         };
