@@ -4,7 +4,7 @@ use std::env;
 use std::path::Path;
 use std::time::Duration;
 
-use quorate_ledger::value::version::NEWEST;
+use quorate_ledger::value::version::{NEWEST, OLDEST_SERVED};
 use rand::SeedableRng as _;
 use rand::rngs::StdRng;
 use rand::seq::SliceRandom as _;
@@ -72,6 +72,7 @@ pub async fn run(options: &Options) {
     let (mut arena, reads) = prepare(options).await;
     let arena = &mut arena;
     let mut deck = Deck { kinds, rest: Vec::new() };
+    let mut is_upgrade_due = upgrades(options);
     loop {
         let lasted = arena.begin.elapsed().as_secs();
         let reached = arena.kills >= options.kills && arena.history.acknowledged() >= options.operations;
@@ -83,6 +84,12 @@ pub async fn run(options: &Options) {
         arena.work.as_ref().expect("there is work").hold_back(plenty || arena.kills < options.kills);
         let kind = deck.next(arena, options);
         arena.suffer(kind).await;
+        if is_upgrade_due && arena.begin.elapsed().as_secs() >= options.seconds / 2 {
+            let client = arena.cluster.client(0);
+            eventually("the cluster version is raised", async || client.upgrade_cluster(NEWEST).await.ok())
+                .await;
+            is_upgrade_due = false;
+        }
     }
     let missing = deck.missing(&arena.gaps);
     verdict(arena, reads, options).await;
@@ -91,6 +98,11 @@ pub async fn run(options: &Options) {
     assert!(arena.kills >= options.kills, "{} of {} kills", arena.kills, options.kills);
     let operations = arena.history.acknowledged();
     assert!(operations >= options.operations, "{operations} of {} operations", options.operations);
+}
+
+/// Whether the cluster begins at an older version, which is raised under load halfway through the run.
+fn upgrades(options: &Options) -> bool {
+    options.other.is_none() && options.seed % 2 == 1
 }
 
 async fn prepare(options: &Options) -> (Arena, Reads) {
@@ -108,7 +120,7 @@ async fn prepare(options: &Options) -> (Arena, Reads) {
     }
     let settings = Settings { raft: SMALL, ..Settings::default() };
     // The other program may be the last release.
-    let version = if options.other.is_some() { NEWEST - 1 } else { NEWEST };
+    let version = if options.other.is_some() || upgrades(options) { OLDEST_SERVED } else { NEWEST };
     let cluster = Cluster::start_on(settings, ground.seats.clone(), None).await.formed_at(version).await;
     let history = History::default();
     let scopes = work::plant(&history, &cluster.client(0)).await;

@@ -135,76 +135,34 @@ async fn with_tools_a_restart_after_a_long_pause_needs_no_operator() {
 
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
-async fn with_tools_an_upgrade_rescues_a_cluster_that_is_locked_out_at_version_12() {
-    let mut cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(12).await;
-    let client = cluster.client(0);
-    // Forgotten by the time of the upgrade, and later than the log time of its decision.
-    let before = id_at(now_ms() + 1_000);
-    create(&client, before, "before").await.expect("made");
-    restart(&mut cluster, &[0], Some("+8 hours")).await;
-    let future = id_at(now_ms() + 8 * HOUR_MS);
-    create(&client, future, "future").await.expect("made");
-    restart(&mut cluster, &[0], None).await;
-    assert!(slewing(&cluster).await.problem.contains("quorate cluster upgrade"));
-    assert!(is_expired(&client.with_new_id(|id| create(&client, id, "after")).await));
-
-    let upgraded = quorate(&cluster, "now", "cluster upgrade").await;
-    assert!(
-        upgraded.stdout.contains("version 12 to ") && upgraded.stdout.contains("reopened"),
-        "{upgraded:?}"
-    );
-    restart(&mut cluster, &[0], None).await;
-    let next = id_at(request_time_ms(before) + 1);
-    assert!(!create(&client, next, "next").await.expect("above all that was forgotten"));
-    assert!(!client.with_new_id(|id| create(&client, id, "after")).await.expect("made"));
-    assert!(is_expired(&create(&client, before, "before").await));
-    assert!(create(&client, future, "future").await.expect("remembered"));
-    assert!(quorate(&cluster, "now", "cluster upgrade").await.stdout.contains("nothing to change"));
-
-    let refused = quorate(&cluster, "now", "quota set next vcpus 1 --at +2h").await;
-    assert!(refused.code == Some(2) && refused.stderr.contains("ambiguous"), "{refused:?}");
-    let directory = Directory::new();
-    let export = directory.path().join("export").display().to_string();
-    for line in [format!("events export -o {export}"), format!("replay --from {export}")] {
-        let done = quorate(&cluster, "now", &line).await;
-        assert_eq!(done.code, Some(0), "{done:?}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
 async fn with_tools_the_command_line_works_whatever_its_own_clock_says() {
-    // Version 12 refuses the ids of a clock that is behind, too.
-    for version in [12, 13] {
-        let settings = Settings { nodes: 1, ..Settings::default() };
-        let cluster = Cluster::start(settings).await.formed_at(version).await;
-        let (client, directory) = (cluster.client(0), Directory::new());
-        let file = directory.path().join("batch");
-        for (number, error) in ["+90 seconds", "+5 hours", "5 hours ago"].into_iter().enumerate() {
-            let scope = format!("s{number}");
-            let command = format!(r#"{{"create_scope": {{"path": "{scope}/a", "kind": "team"}}}}"#);
-            std::fs::write(&file, command).expect("a file");
-            let begin = now_ms();
-            for line in [
-                format!("scope create {scope} --kind team"),
-                format!("batch -f {}", file.display()),
-                format!("quota set {scope} vcpus 1"),
-                format!("quota override {scope} vcpus 2 --until +1h"),
-            ] {
-                let done = quorate(&cluster, error, &line).await;
-                assert_eq!(done.code, Some(0), "version {version}, {error}: {line}: {done:?}");
-            }
-            let last = all_events(&client).await.pop().and_then(|event| event.command?.command);
-            let Some(v1::batch_command::Command::OverrideQuota(asked)) = last else { panic!("{last:?}") };
-            assert!((begin..=now_ms()).contains(&(asked.end_ms - HOUR_MS)), "{error}: {asked:?}");
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let (client, directory) = (cluster.client(0), Directory::new());
+    let file = directory.path().join("batch");
+    for (number, error) in ["+90 seconds", "+5 hours", "5 hours ago"].into_iter().enumerate() {
+        let scope = format!("s{number}");
+        let command = format!(r#"{{"create_scope": {{"path": "{scope}/a", "kind": "team"}}}}"#);
+        std::fs::write(&file, command).expect("a file");
+        let begin = now_ms();
+        for line in [
+            format!("scope create {scope} --kind team"),
+            format!("batch -f {}", file.display()),
+            format!("quota set {scope} vcpus 1"),
+            format!("quota override {scope} vcpus 2 --until +1h"),
+        ] {
+            let done = quorate(&cluster, error, &line).await;
+            assert_eq!(done.code, Some(0), "{error}: {line}: {done:?}");
         }
-        let asked = all_events(&client).await.iter().filter(|event| event.command.is_some()).count();
-        assert_eq!(asked, 12 + usize::from(version > 12), "each command is decided once");
-
-        let given = format!("--request-id {} scope create given --kind team", id_at(now_ms() + HOUR_MS));
-        let refused = quorate(&cluster, "now", &given).await;
-        assert!(refused.code == Some(2) && refused.stderr.contains("ahead of the ledger"), "{refused:?}");
+        let last = all_events(&client).await.pop().and_then(|event| event.command?.command);
+        let Some(v1::batch_command::Command::OverrideQuota(asked)) = last else { panic!("{last:?}") };
+        assert!((begin..=now_ms()).contains(&(asked.end_ms - HOUR_MS)), "{error}: {asked:?}");
     }
+    let asked = all_events(&client).await.iter().filter(|event| event.command.is_some()).count();
+    assert_eq!(asked, 1 + 12, "the forming and each command are decided once");
+
+    let given = format!("--request-id {} scope create given --kind team", id_at(now_ms() + HOUR_MS));
+    let refused = quorate(&cluster, "now", &given).await;
+    assert!(refused.code == Some(2) && refused.stderr.contains("ahead of the ledger"), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -239,4 +197,61 @@ async fn with_tools_the_client_replaces_a_refused_id_once_and_never_one_of_unkno
     };
     let result = client.with_new_id(send).await;
     assert_matches!(result, Err(ClientError::Unknown { request_id: Some(id), .. }) if ids == [id]);
+}
+
+/// The name puts these tests into the step `compat-upgrade`.
+mod upgrade {
+    use quorate::proto::v1::quotas_client::QuotasClient;
+    use tonic_types::StatusExt as _;
+
+    use super::*;
+    use crate::released;
+
+    /// Our client sends no command to such a cluster.
+    async fn create_at_version_12(cluster: &Cluster, id: Uuid, path: &str) -> Result<(), tonic::Status> {
+        let (request_id, path, kind) = (id.to_string(), path.into(), "team".into());
+        let message = v1::CreateScopeRequest { request_id, path, kind, ..Default::default() };
+        QuotasClient::new(cluster.nodes[0].channel()).create_scope(message).await.map(drop)
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs datefudge and QUORATE_RELEASED_BIN; run scripts/check.sh compat-upgrade"]
+    async fn on_demand_an_upgrade_rescues_a_cluster_that_is_locked_out_at_version_12() {
+        let mut cluster = released::single(12).await;
+        // Forgotten by the time of the upgrade, and later than the log time of its decision.
+        let before = id_at(now_ms() + 1_000);
+        create_at_version_12(&cluster, before, "before").await.expect("made");
+        restart(&mut cluster, &[0], Some("+8 hours")).await;
+        let future = id_at(now_ms() + 8 * HOUR_MS);
+        create_at_version_12(&cluster, future, "future").await.expect("made");
+        restart(&mut cluster, &[0], None).await;
+        let refused =
+            create_at_version_12(&cluster, new_request_id(), "after").await.expect_err("locked out");
+        assert_eq!(refused.get_details_error_info().expect("a reason").reason, "REQUEST_ID_EXPIRED");
+
+        released::replace_all(&mut cluster).await;
+        let client = cluster.client(0);
+        assert!(slewing(&cluster).await.problem.contains("quorate cluster upgrade"));
+        let upgraded = quorate(&cluster, "now", "cluster upgrade").await;
+        assert!(
+            upgraded.stdout.contains("version 12 to ") && upgraded.stdout.contains("reopened"),
+            "{upgraded:?}"
+        );
+        restart(&mut cluster, &[0], None).await;
+        let next = id_at(request_time_ms(before) + 1);
+        assert!(!create(&client, next, "next").await.expect("above all that was forgotten"));
+        assert!(!client.with_new_id(|id| create(&client, id, "after")).await.expect("made"));
+        assert!(is_expired(&create(&client, before, "before").await));
+        assert!(create(&client, future, "future").await.expect("remembered"));
+        assert!(quorate(&cluster, "now", "cluster upgrade").await.stdout.contains("nothing to change"));
+
+        let refused = quorate(&cluster, "now", "quota set next vcpus 1 --at +2h").await;
+        assert!(refused.code == Some(2) && refused.stderr.contains("ambiguous"), "{refused:?}");
+        let directory = Directory::new();
+        let export = directory.path().join("export").display().to_string();
+        for line in [format!("events export -o {export}"), format!("replay --from {export}")] {
+            let done = quorate(&cluster, "now", &line).await;
+            assert_eq!(done.code, Some(0), "{done:?}");
+        }
+    }
 }

@@ -1,24 +1,31 @@
 //! The program as people and scripts use it, against a cluster.
 
-use crate::harness::{Cluster, Directory, Finished, Node, run};
+use crate::harness::{Cluster, Directory, Finished, Node, run, run_line};
 use crate::history::all_events;
 
 /// Runs verbs against one cluster.
 pub struct Shell {
     pub directory: Directory,
+    program: String,
     endpoints: String,
 }
 
 impl Shell {
     pub fn new(cluster: &Cluster) -> Self {
         let addresses: Vec<_> = cluster.nodes.iter().map(Node::client_address).collect();
-        Self { directory: Directory::new(), endpoints: addresses.join(",") }
+        let program = env!("CARGO_BIN_EXE_quorate").to_owned();
+        Self { directory: Directory::new(), program, endpoints: addresses.join(",") }
+    }
+
+    /// With the command line of the last release.
+    pub fn released(cluster: &Cluster) -> Self {
+        Self { program: crate::released::program().display().to_string(), ..Self::new(cluster) }
     }
 
     pub async fn run(&self, words: &str) -> Finished {
-        let mut line = vec!["--endpoints", &self.endpoints, "--actor", "alice"];
+        let mut line = vec![self.program.as_str(), "--endpoints", &self.endpoints, "--actor", "alice"];
         line.extend(words.split(' '));
-        run(&self.directory, &line).await
+        run_line(&self.directory, &line).await
     }
 
     /// Runs a verb that must succeed, and returns its answer.

@@ -6,7 +6,7 @@ use std::path::Path;
 use clap::Args;
 use quorate_cli::Global;
 use quorate_config::DevArgs;
-use quorate_ledger::value::version::NEWEST;
+use quorate_ledger::value::version::{NEWEST, OLDEST_SERVED};
 
 use crate::harness::{Cluster, Directory, Finished, Node, Port, Process, Settings, eventually, run};
 
@@ -137,7 +137,7 @@ async fn it_upgrades_older_data_before_it_answers() {
     let mut node = Node::new(directory.path(), 1);
     node.write_config("quorate-dev", &[node.member()], &Settings::default());
     node.start();
-    node.form_at(13).await;
+    node.form_at(OLDEST_SERVED).await;
     node.kill();
     let address = node.client_address();
     let flags = [

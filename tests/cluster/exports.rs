@@ -1,8 +1,6 @@
 //! Prices and exceptions in plan files.
 
-use crate::command_line::Shell;
 use crate::files::{apply, save};
-use crate::harness::{Cluster, Settings};
 use crate::imports::single;
 
 #[tokio::test(flavor = "multi_thread")]
@@ -67,17 +65,5 @@ async fn prices_and_exceptions_need_the_permissions_of_their_commands() {
         let file = save(&shell, "child.csv", format!("scope,resource,limit\no/a,vcpus,{limit}"));
         let applied = shell.run(&format!("{manager} apply -f {file}")).await;
         assert_eq!(applied.code, Some(code), "{applied:?}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
-async fn version_13_takes_its_own_export_and_refuses_prices() {
-    let cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(13).await;
-    let shell = Shell::new(&cluster);
-    shell.answer("price set gpu_hours 2").await;
-    apply(&shell, &save(&shell, "export.yaml", shell.answer("export").await)).await;
-    let file = save(&shell, "prices.yaml", "prices: [{resource: gpu_hours, amount: 3}]");
-    for verb in ["diff", "apply", "apply --prune"] {
-        shell.failure(&format!("{verb} -f {file}"), 4, &["needs cluster version 14"]).await;
     }
 }

@@ -273,10 +273,14 @@ pub async fn run(directory: &Directory, words: &[&str]) -> Finished {
 
 /// The same behind another program, which becomes it.
 pub async fn run_under(directory: &Directory, under: &[&str], words: &[&str]) -> Finished {
+    run_line(directory, &[under, &[env!("CARGO_BIN_EXE_quorate")], words].concat()).await
+}
+
+/// Runs the program that a line begins with to its end.
+pub async fn run_line(directory: &Directory, line: &[&str]) -> Finished {
     let number = NUMBER.fetch_add(1, Ordering::Relaxed);
     let [stdout, stderr] = ["out", "err"].map(|name| directory.path().join(format!("run{number}.{name}")));
-    let line = [under, &[env!("CARGO_BIN_EXE_quorate")], words].concat();
-    let code = Process::start(&line, &stdout, &stderr).end().await.code();
+    let code = Process::start(line, &stdout, &stderr).end().await.code();
     let read = |path: &Path| fs::read_to_string(path).expect("what the program said");
     Finished { code, stdout: read(&stdout), stderr: read(&stderr) }
 }

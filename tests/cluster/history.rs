@@ -14,7 +14,6 @@ use quorate::client::{Client, ClientError, new_request_id, request_id_of, v1};
 use quorate_codec::batch::fingerprint;
 use quorate_codec::command;
 use quorate_codec::command::Message;
-use quorate_ledger as ledger;
 use quorate_ledger::{Command, Fingerprint, Granted, HoldId};
 use tonic_types::StatusExt as _;
 use uuid::Uuid;
@@ -101,11 +100,11 @@ pub fn reserve_for(ttl_ms: u64, lines: Vec<v1::Line>) -> Command {
 }
 
 pub fn commit(hold: HoldId) -> Command {
-    Command::Commit(ledger::command::Commit::all(hold))
+    Command::commit(hold)
 }
 
 pub fn release(hold: HoldId) -> Command {
-    Command::Release(ledger::command::Release::all(hold))
+    Command::release(hold)
 }
 
 /// Sends a command and says what it led to; an error is no decision of the ledger.

@@ -124,6 +124,7 @@ async fn refusal(channel: &Channel, [cluster, to]: [&str; 2], method: &str, body
         .header("quorate-from", "9")
         .header("quorate-to", to)
         .header("quorate-format", NEWEST)
+        .header("quorate-max-version", NEWEST)
         .body(Body::new(body.to_owned()))
         .expect("a request");
     let response = channel.clone().oneshot(request).await.expect("an answer");

@@ -5,7 +5,7 @@ use quorate::client::{new_request_id, v1};
 use quorate::proto::v1::ledger_client::LedgerClient;
 
 use crate::command_line::Shell;
-use crate::harness::{Cluster, Node, Settings, eventually};
+use crate::harness::{Cluster, Node, Settings};
 
 async fn furnish(cluster: &Cluster) -> Shell {
     let shell = Shell::new(cluster);
@@ -182,30 +182,19 @@ async fn the_status_warns_of_tables_that_the_settings_make_too_small() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_follower_makes_the_ids_that_a_stream_lacks_and_version_12_refuses_keys() {
-    let cluster = Cluster::start(Settings::default()).await.formed_at(12).await;
-    let shell = furnish(&cluster).await;
-    for words in ["reserve acme:vcpus=1 --key k", "release --hold-key k", "cluster settings --key-window 1h"]
-    {
-        shell.failure(words, 4, &["needs cluster version 13"]).await;
+async fn a_follower_makes_the_ids_that_a_stream_lacks() {
+    let cluster = Cluster::of_three().await;
+    furnish(&cluster).await;
+    let mut ledger = LedgerClient::new(cluster.nodes[cluster.follower().await].channel());
+    let commands = ["", "", "k", "k"]
+        .map(|key| v1::BatchCommand { tag: 0, command: Some(Command::Reserve(reserve(key))) });
+    let mut results =
+        ledger.submit(futures_util::stream::iter(commands)).await.expect("a stream").into_inner();
+    let mut told = Vec::new();
+    while let Some(result) = results.message().await.expect("a result") {
+        told.push((result.code, result.revision, result.replayed));
     }
-    let ledger = LedgerClient::new(cluster.nodes[cluster.follower().await].channel());
-    let submit = async || {
-        let commands = ["", "", "k", "k"]
-            .map(|key| v1::BatchCommand { tag: 0, command: Some(Command::Reserve(reserve(key))) });
-        let mut results =
-            ledger.clone().submit(futures_util::stream::iter(commands)).await.expect("a stream").into_inner();
-        let mut told = Vec::new();
-        while let Some(result) = results.message().await.expect("a result") {
-            told.push(format!("{} {} {}", result.revision, result.replayed, result.reason));
-        }
-        told
-    };
-    let told = submit().await;
-    assert_eq!(told[..2], ["3 false ", "4 false "]);
-    assert!(told[2..].iter().all(|told| told.ends_with("UPGRADE_REQUIRED")), "{told:?}");
-    eventually("the cluster is upgraded", async || cluster.client(0).upgrade_cluster(0).await.ok()).await;
-    assert_eq!(submit().await, ["6 false ", "7 false ", "8 false ", "8 true "]);
+    assert_eq!(told, [(0, 4, false), (0, 5, false), (0, 6, false), (0, 6, true)]);
 }
 
 #[tokio::test(flavor = "multi_thread")]

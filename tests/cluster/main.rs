@@ -8,6 +8,7 @@
 //! | `load` | clients that go on while something happens to the cluster |
 //! | `behind` | how a node comes to need a snapshot |
 //! | `forwarder` | a port-forward that can be narrow, or repointed like a DNS name |
+//! | `released` | nodes of the last release, which make the data of older cluster versions |
 //! | the others | one subject each |
 //!
 //! Nothing here sleeps to let something happen: a condition is polled until a deadline that only a
@@ -67,6 +68,7 @@ mod proofs;
 mod quarter;
 mod race;
 mod reads;
+mod released;
 mod rules;
 mod scoped_holds;
 mod security;

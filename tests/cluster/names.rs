@@ -122,37 +122,6 @@ async fn a_name_that_differs_only_in_letter_case_warns() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn version_12_logs_no_new_name_and_its_text_survives_the_upgrade() {
-    let cluster = Cluster::start(one_node()).await.formed_at(12).await;
-    let (shell, client) = (Shell::new(&cluster), cluster.client(0));
-    shell.answer("scope create org/ --label note=a\u{202e}b").await;
-    shell.answer("quota set org vcpus 100").await;
-    let (id, old) = (new_request_id(), reservation("org", "jo\u{308}b"));
-    let hold = client.reserve(id, old.clone()).await.expect("granted").hold_id;
-
-    let log = cluster.nodes[0].told().await.last_log_index;
-    for words in [&format!("scope create {NFC}"), "reserve org:GPU=1", "scope create org/a --why ½"] {
-        shell.failure(words, 4, &["needs cluster version 13", "quorate cluster upgrade"]).await;
-    }
-    let plain = batch(false, [Command::Reserve(reservation("org/pat@example.org", ""))]);
-    assert_eq!(
-        client.batch(new_request_id(), plain).await.expect("results").results[0].reason,
-        "UPGRADE_REQUIRED"
-    );
-    assert_eq!(cluster.nodes[0].told().await.last_log_index, log);
-
-    assert_eq!(run_at(&cluster, 0, &shell, &["cluster", "upgrade", "--actor", "José"]).await.code, Some(0));
-    let again = client.reserve(id, old).await.expect("it is the same command");
-    assert_eq!((again.hold_id, again.replayed), (hold, true));
-    assert_eq!(shell.json("hold list --job jo\u{308}b").await["holds"][0]["hold_id"], hold);
-    shell.failure("scope create org/a --label note=a\u{202e}b", 2, &["bidirectional"]).await;
-    for words in ["scope get org", "scope get org --output json", "export", "events export"] {
-        let shown = shell.answer(words).await.to_lowercase();
-        assert!(shown.contains(r"a\u202eb") && !shown.contains('\u{202e}'), "{words}: {shown}");
-    }
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn quoted_input_neither_reaches_the_terminal_raw_nor_forges_a_line() {
     let cluster = Cluster::form(one_node()).await;
     let shell = Shell::new(&cluster);
@@ -176,5 +145,41 @@ async fn quoted_input_neither_reaches_the_terminal_raw_nor_forges_a_line() {
             !all.contains(['\x1b', '\u{202e}']) && !all.contains("\nerror: second"),
             "{words:?}: {all:?}"
         );
+    }
+}
+
+/// The name puts these tests into the step `compat-upgrade`.
+mod upgrade {
+    use quorate::proto::v1::ledger_client::LedgerClient;
+
+    use super::*;
+    use crate::released;
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs a released program in QUORATE_RELEASED_BIN; run scripts/check.sh compat-upgrade"]
+    async fn on_demand_the_text_of_version_12_survives_the_upgrade() {
+        let mut cluster = released::single(12).await;
+        let shell = Shell::released(&cluster);
+        shell.answer("scope create org/ --label note=a\u{202e}b").await;
+        shell.answer("quota set org vcpus 100").await;
+        let (id, old) = (new_request_id(), reservation("org", "jo\u{308}b"));
+        let sent = v1::ReserveRequest { request_id: id.to_string(), ..old.clone() };
+        let granted = LedgerClient::new(cluster.nodes[0].channel()).reserve(sent).await;
+        let hold = granted.expect("granted").into_inner().hold_id;
+
+        released::replace_all(&mut cluster).await;
+        let (shell, client) = (Shell::new(&cluster), cluster.client(0));
+        assert_eq!(
+            run_at(&cluster, 0, &shell, &["cluster", "upgrade", "--actor", "José"]).await.code,
+            Some(0)
+        );
+        let again = client.reserve(id, old).await.expect("it is the same command");
+        assert_eq!((again.hold_id, again.replayed), (hold, true));
+        assert_eq!(shell.json("hold list --job jo\u{308}b").await["holds"][0]["hold_id"], hold);
+        shell.failure("scope create org/a --label note=a\u{202e}b", 2, &["bidirectional"]).await;
+        for words in ["scope get org", "scope get org --output json", "export", "events export"] {
+            let shown = shell.answer(words).await.to_lowercase();
+            assert!(shown.contains(r"a\u202eb") && !shown.contains('\u{202e}'), "{words}: {shown}");
+        }
     }
 }

@@ -1,6 +1,6 @@
 //! Commands whose arithmetic would overflow are refused, and the cluster goes on serving.
 
-use quorate_ledger::value::version::{NEWEST, Version};
+use quorate_ledger::value::version::{NEWEST, OLDEST_SERVED};
 use serde_json::Value;
 
 use crate::command_line::Shell;
@@ -33,28 +33,24 @@ async fn rescale_a_refunded_spend(shell: &Shell) {
     }
 }
 
-async fn reserve_after_a_huge_charge(shell: &Shell, version: Version) {
-    let commands = [
-        "scope create t",
-        "quota set t cost_usd 100",
-        "quota set t vcpus 8",
-        "quota set t api_calls 1000",
-        "price set vcpus 1 --per hour",
-        "reserve t:vcpus=1 --commit",
-        "reserve t:api_calls=100 --key h",
-    ];
-    accept(shell, &commands).await;
-    let [price, commit, reserve] = ["price set api_calls 1e18", "commit --hold-key h", "reserve t:vcpus=1"];
-    if version == 13 {
-        accept(shell, &[price, commit]).await;
-        for (code, error) in refusals(shell, reserve, " --check").await {
-            assert_eq!(code, Some(3), "{error}");
-        }
-    } else {
-        let refused = shell.run(price).await;
-        assert!(refused.code == Some(4) && refused.stderr.contains("lower the price"), "{refused:?}");
-        accept(shell, &[commit, reserve]).await;
-    }
+/// A hold whose commit would overflow at [`HUGE_PRICE`], beside one that accrues.
+const PRICED_HOLDS: [&str; 7] = [
+    "scope create t",
+    "quota set t cost_usd 100",
+    "quota set t vcpus 8",
+    "quota set t api_calls 1000",
+    "price set vcpus 1 --per hour",
+    "reserve t:vcpus=1 --commit",
+    "reserve t:api_calls=100 --key h",
+];
+
+const HUGE_PRICE: &str = "price set api_calls 1e18";
+
+async fn refuse_a_huge_price(shell: &Shell) {
+    accept(shell, &PRICED_HOLDS).await;
+    let refused = shell.run(HUGE_PRICE).await;
+    assert!(refused.code == Some(4) && refused.stderr.contains("lower the price"), "{refused:?}");
+    accept(shell, &["commit --hold-key h", "reserve t:vcpus=1"]).await;
 }
 
 async fn run_the_first_example(shell: &Shell) {
@@ -72,11 +68,11 @@ async fn run_the_first_example(shell: &Shell) {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn three_nodes_refuse_commands_that_overflow_and_then_run_the_first_example_of_the_readme() {
-    for version in 13..=NEWEST {
+    for version in OLDEST_SERVED..=NEWEST {
         let cluster = Cluster::start(Settings::default()).await.formed_at(version).await;
         let shell = Shell::new(&cluster);
         rescale_a_refunded_spend(&shell).await;
-        reserve_after_a_huge_charge(&shell, version).await;
+        refuse_a_huge_price(&shell).await;
         run_the_first_example(&shell).await;
         cluster.converge().await;
         for node in &cluster.nodes {
@@ -85,27 +81,65 @@ async fn three_nodes_refuse_commands_that_overflow_and_then_run_the_first_exampl
     }
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn a_capped_cost_and_a_counter_of_over_28_digits_reach_the_reports_and_the_auditor() {
-    let mut cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(13).await;
-    let shell = Shell::new(&cluster);
-    accept(&shell, &["scope create t", "quota set t api_calls unlimited", "reserve t:api_calls=100 --key h"])
-        .await;
-    accept(&shell, &["quota set t cost_usd unlimited"]).await;
-    accept(&shell, &["price set api_calls 1e18", "cluster upgrade", "price set api_calls 9e17"]).await;
-    accept(&shell, &["release --hold-key h", "consume t:api_calls=80", "consume t:api_calls=80"]).await;
-    accept(&shell, &["price set api_calls 0.000000001", "consume t:api_calls=1"]).await;
-    assert!(shell.answer("events list --kind rejected").await.contains("Accrue"));
+/// The name puts these tests into the step `compat-upgrade`.
+mod upgrade {
+    use super::*;
+    use crate::released;
 
-    cluster.nodes[0].kill();
-    cluster.start_node(0);
-    let spent = "144000000000000000000.000000001";
-    assert_eq!(shell.json("quota get t cost_usd").await["quota"]["counters"]["used"], spent);
-    assert_eq!(shell.json("cost report t").await["total"], spent);
-    assert!(shell.answer("usage series t cost_usd --output json").await.contains("144000000000000000000"));
-    let export = shell.directory.path().join("events.jsonl");
-    let export = export.display();
-    accept(&shell, &["usage denials", &format!("events export -o {export}"), &format!("verify {export}")])
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs a released program in QUORATE_RELEASED_BIN; run scripts/check.sh compat-upgrade"]
+    async fn on_demand_the_overflows_of_version_13_are_replayed_and_its_huge_charge_still_denies() {
+        let mut cluster = released::single(13).await;
+        let shell = Shell::released(&cluster);
+        rescale_a_refunded_spend(&shell).await;
+        accept(&shell, &PRICED_HOLDS).await;
+        accept(&shell, &[HUGE_PRICE, "commit --hold-key h"]).await;
+        assert_eq!(shell.run("reserve t:vcpus=1").await.code, Some(3));
+
+        released::replace_all(&mut cluster).await;
+        let shell = Shell::new(&cluster);
+        accept(&shell, &["cluster upgrade"]).await;
+        for (code, error) in refusals(&shell, "reserve t:vcpus=1", " --check").await {
+            assert_eq!(code, Some(3), "{error}");
+        }
+        run_the_first_example(&shell).await;
+        crate::backup::audit(&shell).await;
+        assert!(!cluster.nodes[0].log().contains("panicked"));
+    }
+
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs a released program in QUORATE_RELEASED_BIN; run scripts/check.sh compat-upgrade"]
+    async fn on_demand_a_capped_cost_and_a_counter_of_over_28_digits_reach_the_reports_and_the_auditor() {
+        let mut cluster = released::single(13).await;
+        let shell = Shell::released(&cluster);
+        accept(
+            &shell,
+            &["scope create t", "quota set t api_calls unlimited", "reserve t:api_calls=100 --key h"],
+        )
         .await;
-    assert!(!cluster.nodes[0].log().contains("panicked"));
+        accept(&shell, &["quota set t cost_usd unlimited", HUGE_PRICE]).await;
+        released::replace_all(&mut cluster).await;
+        let shell = Shell::new(&cluster);
+        accept(&shell, &["cluster upgrade", "price set api_calls 9e17"]).await;
+        accept(&shell, &["release --hold-key h", "consume t:api_calls=80", "consume t:api_calls=80"]).await;
+        accept(&shell, &["price set api_calls 0.000000001", "consume t:api_calls=1"]).await;
+        assert!(shell.answer("events list --kind rejected").await.contains("Accrue"));
+
+        cluster.nodes[0].kill();
+        cluster.start_node(0);
+        let spent = "144000000000000000000.000000001";
+        assert_eq!(shell.json("quota get t cost_usd").await["quota"]["counters"]["used"], spent);
+        assert_eq!(shell.json("cost report t").await["total"], spent);
+        assert!(
+            shell.answer("usage series t cost_usd --output json").await.contains("144000000000000000000")
+        );
+        let export = shell.directory.path().join("events.jsonl");
+        let export = export.display();
+        accept(
+            &shell,
+            &["usage denials", &format!("events export -o {export}"), &format!("verify {export}")],
+        )
+        .await;
+        assert!(!cluster.nodes[0].log().contains("panicked"));
+    }
 }

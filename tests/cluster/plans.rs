@@ -89,8 +89,8 @@ async fn a_check_whose_connection_is_cut_starts_over() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn tenants_on_a_tier_go_in_parts_at_version_12_and_their_export_is_compact() {
-    let cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(12).await;
+async fn tenants_on_a_tier_go_in_parts_and_their_export_is_compact() {
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
     let shell = Shell::new(&cluster);
     let run = async |words: String| shell.run(&format!("{words} --timeout 10m")).await;
     let tenants = (0..1_400).map(|tenant| format!("- {{path: saas/t{tenant}, template: startup}}\n"));

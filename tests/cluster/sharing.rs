@@ -445,35 +445,6 @@ async fn a_booking_is_extended_over_http_with_its_hold() {
     audit(&Shell::new(&cluster)).await;
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn version_13_refuses_all_of_it_before_the_log() {
-    let cluster = Cluster::start(settings(1)).await.formed_at(13).await;
-    let api = Api::of(&cluster.nodes[0]);
-    api.ok("CreateScope", json!({"path": "pool"})).await;
-    let before = api.status().await["revision"].take();
-    for (rpc, request) in [
-        ("Reserve", gpus("a", 1, json!({"wait_ms": WAIT_MS}))),
-        ("Reserve", gpus("a", 1, json!({"preemptible": true, "key": "train"}))),
-        ("Check", gpus("a", 1, json!({"priority": 1}))),
-        ("CheckAllocation", gpus("a", 1, json!({"preemptible": true}))),
-        (
-            "CheckPlacement",
-            json!({"scopes": ["pool"], "lines": [{"resource": GPUS, "amount": "1"}], "preemptible": true}),
-        ),
-        ("SetQuota", quota("pool", json!({"limit": "8", "guarantee": "4"}))),
-        ("SetQuota", quota("pool", json!({"limit": "8", "notice_ms": 0}))),
-        ("ExtendBooking", json!({"booking_id": 1, "end_ms": 4_000_000_000_000_u64})),
-        ("UpdateClusterSettings", json!({"settings": {"waiter_limit": 5}})),
-    ] {
-        let answer = api.call(rpc, request).await.body;
-        assert_eq!(
-            answer["rejection"]["precondition_failed"]["reason"], "UPGRADE_REQUIRED",
-            "{rpc}: {answer}"
-        );
-    }
-    assert_eq!(api.ok("ListQueue", json!({})).await, json!({"revision": before}));
-}
-
 #[tokio::test]
 async fn a_lease_returns_to_its_preferred_ttl_after_a_denial() {
     const TTL_MS: u64 = 15_000;

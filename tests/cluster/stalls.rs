@@ -1,5 +1,6 @@
 //! Disks that hang: the node at fault goes out of service and says why, and no other does.
 
+use quorate_ledger::value::version::{NEWEST, OLDEST_SERVED};
 use std::fs;
 use std::process::Command;
 
@@ -92,7 +93,7 @@ async fn a_leader_whose_disk_hangs_hands_over_and_returns_with_its_disk() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_leader_whose_apply_hangs_hands_over() {
     let (_library, cluster) = start(3).await;
-    let cluster = cluster.formed_at(15).await;
+    let cluster = cluster.formed_at(OLDEST_SERVED).await;
     let leader = cluster.leader().await;
     // An upgrade syncs this file while it is applied, under the lock of the state.
     hang(&cluster.nodes[leader], "FORMAT");
@@ -102,14 +103,14 @@ async fn a_leader_whose_apply_hangs_hands_over() {
         plant(&cluster.client(leader)).await;
         resume(&cluster.nodes[leader]);
     };
-    let (_, ()) = tokio::join!(client.upgrade_cluster(16), replaced);
+    let (_, ()) = tokio::join!(client.upgrade_cluster(NEWEST), replaced);
     cluster.converge().await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
 async fn a_closed_node_whose_apply_hangs_answers_a_known_scraper() {
     let (_library, cluster) = start(1).await;
-    let cluster = cluster.formed_at(15).await;
+    let cluster = cluster.formed_at(OLDEST_SERVED).await;
     let (node, open) = (&cluster.nodes[0], Api::of(&cluster.nodes[0]));
     let admin = open.with(open.ok("InitAuth", json!({})).await["token"].as_str().expect("a token"));
     let unknown = admin.key("late", "viewer", "/").await;
@@ -122,7 +123,7 @@ async fn a_closed_node_whose_apply_hangs_answers_a_known_scraper() {
         assert!(unknown.call("Status", json!({})).await.body.to_string().contains("is stalled"));
         resume(node);
     };
-    tokio::join!(admin.call("UpgradeCluster", json!({"version": 16})), observed);
+    tokio::join!(admin.call("UpgradeCluster", json!({"version": NEWEST})), observed);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -1,21 +1,22 @@
 //! The cluster version on real processes: raising it, what waits for it, and a rolling upgrade from a release.
 
+use quorate::proto::v1::quotas_client::QuotasClient;
 use std::assert_matches;
 use std::fs;
 use std::path::PathBuf;
 
 use quorate::client::{new_request_id, v1};
 use quorate_codec::command::encode;
-use quorate_ledger::command::UpgradeCluster;
-use quorate_ledger::value::version::NEWEST;
+use quorate_ledger::command::{Action, UpgradeCluster};
+use quorate_ledger::value::version::{NEWEST, OLDEST_SERVED};
 use quorate_ledger::{Command, Name};
 
 use crate::behind::{PROGRESS, SMALL_LOG, leave_behind};
 use crate::command_line::Shell;
-use crate::harness::{Cluster, Directory, Node, Seat, Settings, eventually};
+use crate::harness::{Cluster, Node, Settings, eventually};
 use crate::history::{History, all_events, create_scope};
-use crate::load;
 use crate::load::Load;
+use crate::{load, released};
 
 fn format_of(node: &Node) -> String {
     fs::read_to_string(node.data_dir.join("FORMAT")).expect("a data directory")
@@ -31,7 +32,7 @@ async fn assert_version(cluster: &Cluster, version: u32) {
 }
 
 fn delete_resource(name: &str) -> Command {
-    Command::DeleteResource(Name::parse(name).expect("a name"))
+    Action::DeleteResource(Name::parse(name).expect("a name")).into()
 }
 
 fn batch(atomic: bool, commands: Vec<Command>) -> v1::BatchRequest {
@@ -40,55 +41,18 @@ fn batch(atomic: bool, commands: Vec<Command>) -> v1::BatchRequest {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn nothing_of_version_13_reaches_the_log_until_every_member_agrees_to_upgrade() {
-    let mut cluster = Cluster::start(Settings::default()).await.formed_at(12).await;
+async fn the_version_rises_only_when_every_member_agrees_and_is_never_lowered() {
+    let mut cluster = Cluster::start(Settings::default()).await.formed_at(OLDEST_SERVED).await;
     let shell = Shell::new(&cluster);
     let client = cluster.client(cluster.follower().await);
-    cluster.converge().await;
-    let log = cluster.nodes[0].told().await.last_log_index;
-    for words in [
-        "resource delete backups",
-        "resource delete backups --preview",
-        "consume a:api_calls=1",
-        "refund a:api_calls=1",
-        "quota reset a api_calls",
-        "quota set a api_calls 1 --period day",
-        "price set api_calls 1",
-        "booking create a:vcpus=1 --until +1h",
-        "booking cancel 1",
-        "rule put all --scope a --template free",
-        "rule delete all --scope a",
-        "scope update a --default-template free",
-        "scope update a --label a=b --default-template free",
-        "quota set a vcpus 1 --autoscale 1..2",
-        "alert put full --scope a",
-        "alert delete full --scope a",
-        "alert silence full --scope a",
-        "alert discard ops --through 1",
-        "commit 1 --close",
-    ] {
-        shell.failure(words, 4, &["needs cluster version 13", "quorate cluster upgrade"]).await;
-    }
-    let atomic = batch(true, vec![create_scope("acme"), delete_resource("backups")]);
-    let refused = client.batch(new_request_id(), atomic).await.expect_err("it is refused as a whole");
-    assert!(refused.to_string().contains("needs cluster version 13"), "{refused}");
-    let sneaked = || vec![Command::UpgradeCluster(UpgradeCluster::to(13).expect("a version"))];
+    let sneaked = || vec![Action::UpgradeCluster(UpgradeCluster::to(NEWEST).expect("a version")).into()];
     let refused = client.batch(new_request_id(), batch(true, sneaked())).await.expect_err("it is malformed");
     let results = client.batch(new_request_id(), batch(false, sneaked())).await.expect("results").results;
     for message in [refused.to_string(), results[0].message.clone()] {
         assert!(message.contains("cannot raise the cluster version in a batch"), "{message}");
     }
-    cluster.converge().await;
-    // An election adds an entry of its own, so the terms are counted too.
-    let status = cluster.nodes[0].told().await;
-    assert!(status.last_log_index - log < status.term && status.revision == 0, "{log}, {status:?}");
-
-    let each = batch(false, vec![create_scope("acme"), delete_resource("backups"), create_scope("other")]);
-    let results = client.batch(new_request_id(), each).await.expect("results").results;
-    let reasons: Vec<_> = results.iter().map(|result| result.reason.as_str()).collect();
-    assert_eq!(reasons, ["", "UPGRADE_REQUIRED", ""]);
+    assert_version(&cluster, OLDEST_SERVED).await;
     assert!(shell.run("cluster status").await.stderr.contains("run: quorate cluster upgrade"));
-    assert!(cluster.nodes.iter().all(|node| format_of(node) == "quorate data 12\n"));
 
     let away = cluster.follower().await;
     cluster.nodes[away].kill();
@@ -97,18 +61,28 @@ async fn nothing_of_version_13_reaches_the_log_until_every_member_agrees_to_upgr
     let refused = leader.upgrade_cluster(0).await.expect_err("a member is away");
     assert!(refused.to_string().contains(&format!("node {id} does not answer")), "{refused}");
     cluster.start_node(away);
-    eventually("the cluster is upgraded", async || client.upgrade_cluster(13).await.ok()).await;
+    eventually("the cluster is upgraded", async || client.upgrade_cluster(0).await.ok()).await;
+    assert_version(&cluster, NEWEST).await;
 
     assert_eq!(
-        shell.answer("cluster upgrade --to 13").await,
-        "nothing to change: the cluster is at version 13\n"
+        shell.answer("cluster upgrade").await,
+        format!("nothing to change: the cluster is at version {NEWEST}\n")
     );
-    shell.failure("cluster upgrade --to 12", 4, &["never lowered"]).await;
-    shell.failure("cluster upgrade --to 99", 2, &[&format!("supports 12 to {NEWEST}")]).await;
-    assert_eq!(shell.answer("resource delete backups").await, "deleted: resource backups at revision 4\n");
-    assert_version(&cluster, 13).await;
-    eventually("it is upgraded again", async || client.upgrade_cluster(0).await.ok()).await;
-    assert_version(&cluster, NEWEST).await;
+    shell.failure(&format!("cluster upgrade --to {OLDEST_SERVED}"), 4, &["never lowered"]).await;
+    shell.failure("cluster upgrade --to 99", 2, &[&format!("serves {OLDEST_SERVED} to {NEWEST}")]).await;
+}
+
+/// Sends a command without our client, which would check the cluster version first. It must not be refused.
+async fn create_without_client(node: &Node, validate_only: bool) {
+    let (request_id, path) = (new_request_id().to_string(), format!("raw-{}-{validate_only}", node.id));
+    let request = v1::CreateScopeRequest { request_id, path, validate_only, ..Default::default() };
+    eventually("the command is answered", async || {
+        match QuotasClient::new(node.channel()).create_scope(request.clone()).await {
+            Err(status) if status.code() == tonic::Code::Unavailable => None,
+            answer => Some(answer.expect("the scope is created")),
+        }
+    })
+    .await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -117,9 +91,11 @@ async fn calls_that_arrive_before_a_cluster_is_formed_meet_its_version_on_every_
     let history = History::default();
     let early = cluster.nodes.iter().map(async |node| {
         let client = node.client();
-        let (time, _) = tokio::join!(
+        let (time, ..) = tokio::join!(
             client.get_time(v1::GetTimeRequest {}),
             history.granted(&client, create_scope(&format!("early-{}", node.id))),
+            create_without_client(node, false),
+            create_without_client(node, true),
         );
         assert_eq!(time.expect("the time").cluster_version, NEWEST);
     });
@@ -196,28 +172,6 @@ async fn the_program_and_the_status_name_the_release_and_its_commit() {
     assert!(version.starts_with(&format!("quorate {} ({}", node.version, node.commit)), "{version}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn the_client_refuses_a_newer_field_in_a_stream_and_sends_the_other_commands() {
-    let cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(13).await;
-    let delete = v1::DeleteScopeRequest { path: "a".into(), if_idle: true, ..Default::default() };
-    let mut commands = batch(false, vec![create_scope("a"), create_scope("a/b")]).commands;
-    commands.insert(
-        1,
-        v1::BatchCommand { tag: 7, command: Some(v1::batch_command::Command::DeleteScope(delete)) },
-    );
-    quorate::client::number_commands(new_request_id(), 0, &mut commands);
-    let mut stream = cluster.client(0).submit(futures_util::stream::iter(commands)).await.expect("a stream");
-    let mut results = Vec::new();
-    while let Some(result) = stream.next().await.expect("a result") {
-        results.push(result);
-    }
-    let outcomes: Vec<_> = results.iter().map(|result| (result.code, result.reason.as_str())).collect();
-    assert_eq!(outcomes, [(0, ""), (9, "UPGRADE_REQUIRED"), (0, "")]);
-    assert_eq!(results[1].tag, 7);
-    // The node's own refusal does not name the field.
-    assert!(results[1].message.starts_with("DeleteScopeRequest.if_idle needs"), "{results:?}");
-}
-
 /// Restarts a node as another program, and waits until it has caught up and the cluster has gone on.
 async fn replace(cluster: &mut Cluster, load: &Load, at: usize, program: PathBuf) {
     assert!(cluster.nodes[at].stop("TERM").await.success());
@@ -236,13 +190,9 @@ async fn replace(cluster: &mut Cluster, load: &Load, at: usize, program: PathBuf
 #[tokio::test(flavor = "multi_thread")]
 #[ignore = "needs a released program in QUORATE_RELEASED_BIN; run scripts/check.sh compat-upgrade"]
 async fn on_demand_released_nodes_are_replaced_one_by_one_under_load_and_nothing_is_lost() {
-    let released = PathBuf::from(std::env::var_os("QUORATE_RELEASED_BIN").expect("QUORATE_RELEASED_BIN"));
-    let directory = Directory::new();
-    let ours = Seat::here(directory.path());
-    let seats = vec![Seat { program: released.clone(), ..ours.clone() }];
+    let (ours, released) = (PathBuf::from(env!("CARGO_BIN_EXE_quorate")), released::program());
     // A node that was away gets a snapshot, from either program.
-    let settings = Settings { raft: SMALL_LOG, ..Settings::default() };
-    let cluster = Cluster::start_on(settings, seats, Some(directory)).await;
+    let cluster = released::start(Settings { raft: SMALL_LOG, ..Settings::default() }).await;
     let previous = cluster.nodes[0].told().await.max_cluster_version;
     let mut cluster = cluster.formed_at(previous).await;
     let history = History::default();
@@ -258,10 +208,10 @@ async fn on_demand_released_nodes_are_replaced_one_by_one_under_load_and_nothing
             _ => format!("node 3 supports up to {previous}"),
         };
         assert!(refused.to_string().contains(&why), "{refused}");
-        replace(&mut cluster, &load, at, ours.program.clone()).await;
+        replace(&mut cluster, &load, at, ours.clone()).await;
     }
     replace(&mut cluster, &load, 1, released.clone()).await;
-    replace(&mut cluster, &load, 1, ours.program.clone()).await;
+    replace(&mut cluster, &load, 1, ours.clone()).await;
 
     let upgraded = eventually("the version is raised", async || client.upgrade_cluster(0).await.ok()).await;
     assert_eq!(upgraded.version, NEWEST);

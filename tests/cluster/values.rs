@@ -163,32 +163,43 @@ async fn a_new_ledger_counts_to_the_byte_and_takes_the_plans_of_an_old_one() {
     assert!(series.contains("\"999999999999999999.999999999\""), "{series}");
 }
 
-#[tokio::test(flavor = "multi_thread")]
-async fn an_upgraded_ledger_keeps_its_decimals_until_they_are_raised() {
-    let mut cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(12).await;
-    let shell = Shell::new(&cluster);
-    for words in ["scope create acme", "quota set acme cost_usd 10"] {
-        shell.answer(words).await;
-    }
-    let reserved = shell.json("reserve acme:cost_usd=2.5").await;
-    shell.failure("resource update cost_usd --decimals 9", 4, &["quorate cluster upgrade"]).await;
-    shell.answer("cluster upgrade").await;
-    assert_eq!(decimals(&shell, "cost_usd").await, 2);
-    shell.failure("reserve acme:cost_usd=0.0016", 2, &["quorate resource update"]).await;
-    shell.answer("resource update cost_usd --decimals 9").await;
-    shell.answer(&format!("commit {} acme:cost_usd=0.0016", reserved["hold_id"])).await;
+/// The name puts these tests into the step `compat-upgrade`.
+mod upgrade {
+    use super::*;
+    use crate::released;
 
-    cluster.nodes[0].kill();
-    cluster.start_node(0);
-    assert_eq!(quota(&shell, "acme cost_usd").await["counters"]["available"], "9.9984");
-    let before = quota(&shell, &format!("acme cost_usd --at {}", reserved["revision"])).await;
-    assert_eq!(before["counters"]["available"], "7.5");
-    assert!(shell.answer("history quota acme cost_usd").await.contains("0.0016"));
-    assert!(
-        shell.answer("events list --resource cost_usd --kind Resource_Updated").await.contains("from 2 to 9")
-    );
-    let export = shell.directory.path().join("events.jsonl");
-    fs::write(&export, shell.run("events export").await.stdout).expect("write the export");
-    let verified = shell.run(&format!("verify {}", export.display())).await;
-    assert_eq!(verified.code, Some(0), "{verified:?}");
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs a released program in QUORATE_RELEASED_BIN; run scripts/check.sh compat-upgrade"]
+    async fn on_demand_an_upgraded_ledger_keeps_its_decimals_until_they_are_raised() {
+        let mut cluster = released::single(12).await;
+        let shell = Shell::released(&cluster);
+        for words in ["scope create acme", "quota set acme cost_usd 10"] {
+            shell.answer(words).await;
+        }
+        let reserved = shell.json("reserve acme:cost_usd=2.5").await;
+        released::replace_all(&mut cluster).await;
+        let shell = Shell::new(&cluster);
+        shell.answer("cluster upgrade").await;
+        assert_eq!(decimals(&shell, "cost_usd").await, 2);
+        shell.failure("reserve acme:cost_usd=0.0016", 2, &["quorate resource update"]).await;
+        shell.answer("resource update cost_usd --decimals 9").await;
+        shell.answer(&format!("commit {} acme:cost_usd=0.0016", reserved["hold_id"])).await;
+
+        cluster.nodes[0].kill();
+        cluster.start_node(0);
+        assert_eq!(quota(&shell, "acme cost_usd").await["counters"]["available"], "9.9984");
+        let before = quota(&shell, &format!("acme cost_usd --at {}", reserved["revision"])).await;
+        assert_eq!(before["counters"]["available"], "7.5");
+        assert!(shell.answer("history quota acme cost_usd").await.contains("0.0016"));
+        assert!(
+            shell
+                .answer("events list --resource cost_usd --kind Resource_Updated")
+                .await
+                .contains("from 2 to 9")
+        );
+        let export = shell.directory.path().join("events.jsonl");
+        fs::write(&export, shell.run("events export").await.stdout).expect("write the export");
+        let verified = shell.run(&format!("verify {}", export.display())).await;
+        assert_eq!(verified.code, Some(0), "{verified:?}");
+    }
 }

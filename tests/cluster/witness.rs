@@ -10,6 +10,7 @@
 //! Linear in the length of the history, and it keeps no event. Says what is wrong, and panics over
 //! nothing.
 
+use quorate_ledger::command::Action;
 use std::collections::{BTreeMap, BTreeSet};
 
 use prost::Message as _;
@@ -55,8 +56,8 @@ impl Witness {
             match seen.get(&id) {
                 // A node makes the id of an upgrade and of an audit event.
                 None if matches!(
-                    request.command,
-                    ledger::Command::UpgradeCluster(_) | ledger::Command::RecordOperation(_)
+                    request.command.action,
+                    Action::UpgradeCluster(_) | Action::RecordOperation(_)
                 ) => {}
                 None => return Err(format!("nobody sent {id}, which is in the entry of {}", first.revision)),
                 Some(seen) if seen.fingerprint != request.fingerprint => {

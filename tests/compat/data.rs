@@ -2,12 +2,12 @@
 
 use std::fs;
 
-use quorate_ledger::value::version::NEWEST;
+use quorate_ledger::value::version::{NEWEST, OLDEST_SERVED};
 use serde_json::{Value, json};
 use tokio::process::Command;
 use tokio::runtime::Runtime;
 
-use crate::nodes::{Nodes, quorate, text, unpack, with_nodes};
+use crate::nodes::{Nodes, quorate, restore, text, unpack, with_nodes};
 use crate::{FORMAT_12, FORMAT_13, FORMAT_14, FORMAT_15, FORMAT_16, RELEASES, Release};
 
 /// 40 days: holds accrue meanwhile, and a monthly period turns.
@@ -168,7 +168,7 @@ fn a_released_charge_is_replayed_under_its_key_after_the_upgrade() {
 }
 
 #[test]
-fn a_released_api_key_and_idempotency_key_work_before_and_after_the_upgrade() {
+fn a_released_api_key_and_idempotency_key_go_on_working() {
     keys_work(&FORMAT_13, 1348);
     keys_work(&FORMAT_14, 1327);
     keys_work(&FORMAT_15, 1405);
@@ -185,6 +185,9 @@ fn keys_work(release: &Release, hold_id: u64) {
             }
             let caller = nodes.ask(1, &["--token", token.as_str(), "auth", "whoami"]).await.remove(0);
             assert_eq!(caller["principal"], "lead");
+            if version < OLDEST_SERVED {
+                continue;
+            }
             nodes.command(&format!("--token {token} scope create gw/b/at-{version}"), 0).await;
             nodes.command(&format!("--token {token} resource delete floating_ips"), 6).await;
             let again = nodes.command("reserve gw/c:vcpus=7 --commit --key pod-1", 0).await;
@@ -202,28 +205,20 @@ fn a_released_backup_verifies_and_its_restore_gives_the_recorded_answers() {
 }
 
 fn backup_restores(release: &Release, accruing_hold: u64) {
-    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
-    let (backup, config) = (release.file("ledger.backup"), folder.path().join("node1.toml"));
-    let settings = format!(
-        "cluster = 'released'\nnode_id = 11\ndata_dir = {:?}\n\
-         client.listen = '127.0.0.1:17101'\npeer.listen = '127.0.0.1:17201'\n\
-         [[members]]\nnode_id = 11\nclient_address = '127.0.0.1:17101'\npeer_address = '127.0.0.1:17201'\n",
-        folder.path().join("node1")
-    );
-    fs::write(&config, settings).expect("a configuration");
+    let backup = release.file("ledger.backup");
     Runtime::new().expect("a runtime").block_on(async {
         let report = quorate(&["backup", "verify", text(&backup), "--output", "json"]).await;
         let report: Value = serde_json::from_str(&report).expect("JSON");
         let (revision, digest) = (checkpoint_revision(release), state_digest(release));
         let stored = json!({"revision": revision, "cluster_version": release.format, "state_digest": digest});
         assert_extends(&report, &stored, "the backup");
-        quorate(&["backup", "restore", text(&backup), "--config", text(&config)]).await;
     });
+    let folder = restore(&backup);
     with_nodes(folder.path(), release.stopped_ms + OUTAGE_MS, async |nodes| {
-        nodes.command("release --hold-key pod-1", 0).await;
-        assert!(!nodes.ask(0, &["events", "list", "--kind", "accrued"]).await.is_empty());
         check(nodes, release).await;
         nodes.upgrade_from(release.format).await;
+        nodes.command("release --hold-key pod-1", 0).await;
+        assert!(!nodes.ask(0, &["events", "list", "--kind", "accrued"]).await.is_empty());
         nodes.command(&format!("release {accruing_hold}"), 0).await;
         check(nodes, release).await;
     });

@@ -10,7 +10,7 @@ use crate::Release;
 use crate::data::{assert_extends, check};
 use crate::nodes::{Nodes, unpack, with_nodes};
 
-const KILLED_16: Release = Release {
+pub const KILLED_16: Release = Release {
     folder: "killed-16",
     format: 16,
     revision: 1_145,

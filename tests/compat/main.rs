@@ -10,6 +10,7 @@ mod nodes;
 mod protos;
 mod since;
 mod stuck;
+mod upgrade;
 
 use std::path::{Path, PathBuf};
 

@@ -22,6 +22,7 @@ use tokio::runtime::Runtime;
 use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::Instant;
+use tonic::transport::Channel;
 
 use crate::free_port::free_port;
 
@@ -78,11 +79,11 @@ impl Nodes {
         for id in ids {
             let (config, data_dir) = (config_of(id), folder.join(format!("node{id}")));
             let arguments = StartArgs { config, data_dir: Some(data_dir.clone()), ..Default::default() };
-            let mut settings = config::load_settings(&arguments).expect("the released configuration is read");
+            let mut settings = config::load(&arguments).expect("the released configuration is read");
             if let Some(archive) = &mut settings.archive {
                 archive.store.destination = text(&folder.join("archive")).to_owned();
             }
-            nodes.endpoints.push(net.0[&settings.node.client.listen].clone());
+            nodes.endpoints.push(net.0[&settings.client.listen].clone());
             let store = Box::new(RocksStore::new(data_dir));
             let parts = server::Parts {
                 store,
@@ -91,7 +92,7 @@ impl Nodes {
                 rng: Arc::new(SystemRng),
             };
             let mut stop = nodes.stop.subscribe();
-            nodes.running.spawn(server::run_with(settings, parts, async move { drop(stop.changed().await) }));
+            nodes.running.spawn(server::run(settings, parts, async move { drop(stop.changed().await) }));
         }
         for endpoint in &nodes.endpoints {
             quorate(&["--endpoints", endpoint, "scope", "list"]).await;
@@ -120,10 +121,22 @@ impl Nodes {
         printed.lines().map(|line| serde_json::from_str(line).expect("a line of JSON")).collect()
     }
 
+    /// For calls that our client would not make.
+    pub async fn channel(&self, node: usize) -> Channel {
+        let endpoint = Channel::from_shared(format!("http://{}", self.endpoints[node])).expect("an address");
+        endpoint.connect().await.expect("the node listens")
+    }
+
+    /// A new one, of the nodes' date.
+    pub fn request_id(&self) -> String {
+        uuid::Builder::from_unix_timestamp_millis(self.clock.now_ms(), &rand::random())
+            .into_uuid()
+            .to_string()
+    }
+
     /// Sends a command under a request id of the nodes' date, checks its exit code, and returns its answer.
     pub async fn command(&self, line: &str, code: i32) -> Value {
-        let id = uuid::Builder::from_unix_timestamp_millis(self.clock.now_ms(), &[0; 10]).into_uuid();
-        let line = format!("--request-id {id} {line}");
+        let line = format!("--request-id {} {line}", self.request_id());
         let words: Vec<_> = line.split(' ').collect();
         let output = self.call(0, &words).await;
         assert_eq!(output.status.code(), Some(code), "{line}: {output:?}");
@@ -167,6 +180,22 @@ pub fn unpack(archive: &Path) -> TempDir {
     let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
     let mut tar = std::process::Command::new("tar");
     assert!(tar.arg("-xzf").arg(archive).current_dir(folder.path()).status().expect("tar").success());
+    folder
+}
+
+/// A folder with one node that is restored from a backup.
+pub fn restore(backup: &Path) -> TempDir {
+    let folder = tempfile::tempdir_in(env!("CARGO_TARGET_TMPDIR")).expect("a folder");
+    let config = folder.path().join("node1.toml");
+    let settings = format!(
+        "cluster = 'released'\nnode_id = 11\ndata_dir = {:?}\n\
+         client.listen = '127.0.0.1:17101'\npeer.listen = '127.0.0.1:17201'\n\
+         [[members]]\nnode_id = 11\nclient_address = '127.0.0.1:17101'\npeer_address = '127.0.0.1:17201'\n",
+        folder.path().join("node1")
+    );
+    fs::write(&config, settings).expect("a configuration");
+    let words = ["backup", "restore", text(backup), "--config", text(&config)];
+    Runtime::new().expect("a runtime").block_on(quorate(&words));
     folder
 }
 

@@ -35,11 +35,11 @@ fn a_node_that_was_stuck_on_its_last_entry_rejects_it_and_loses_nothing() {
         assert_eq!(rejected["rejection"]["precondition_failed"]["reason"], "DECIMALS_CONFLICT");
         let quota = nodes.ask(0, &["quota", "get", "t", "vcpus"]).await.remove(0);
         assert_eq!(quota["quota"]["counters"]["available"], "5");
-        nodes.command("reserve t:vcpus=5", 0).await;
         nodes.verify_export(0, &[]).await;
     });
     with_nodes(folder.path(), STOPPED_MS + 3_600_000, async |nodes| {
         nodes.upgrade_from(13).await;
+        nodes.command("reserve t:vcpus=5", 0).await;
         nodes.command("reserve t:vcpus=1", 3).await;
         nodes.command("consume t:api_calls=1", 0).await;
         nodes.verify_export(0, &[]).await;

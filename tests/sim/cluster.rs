@@ -12,7 +12,7 @@ use futures_util::future::LocalBoxFuture;
 use quorate::client::v1;
 use quorate_codec::{keys, local};
 use quorate_config as config;
-use quorate_config::{ClientSettings, Config, LogSettings, PeerSettings, RaftSettings};
+use quorate_config::{Config, RaftSettings};
 use quorate_server::server;
 use quorate_store::simulated::{Defect, Disk, SimulatedStore};
 use quorate_store::{Space, Store as _};
@@ -584,20 +584,13 @@ fn config(node: usize, first: usize, raft: RaftSettings) -> Config {
         client_address: member.client_address,
         peer_address: member.peer_address,
     });
+    let [clients, peers] = [CLIENT_PORT, PEER_PORT].map(|port| format!("0.0.0.0:{port}"));
     Config {
-        cluster: CLUSTER.to_owned(),
-        node_id: member(node).node_id,
-        data_dir: Default::default(),
-        disk: Default::default(),
-        client: ClientSettings { listen: format!("0.0.0.0:{CLIENT_PORT}"), max_message_bytes: 4 << 20 },
-        peer: PeerSettings { listen: format!("0.0.0.0:{PEER_PORT}") },
-        events: Default::default(),
         // One that is added later knows of none.
         members: if node < first { members.collect() } else { Vec::new() },
         max_clock_step_ms: u64::try_from(MAX_CLOCK_STEP.as_millis()).expect("a small number"),
-        workers: None,
         raft,
-        log: LogSettings::default(),
+        ..Config::new(CLUSTER, member(node).node_id, &clients, &peers)
     }
 }
 

@@ -183,15 +183,14 @@ impl Fair {
         }
     }
 
-    /// At times, a later end for a recent booking. It needs cluster version 14.
+    /// At times, a later end for a recent booking.
     pub fn extension(&self, random: &mut SmallRng, now: u64) -> Option<Command> {
         let booking_id = recent(random, &self.bookings).filter(|_| random.random_ratio(1, 4))?;
         let end_ms = now + random.random_range(LENGTH_MS);
         Some(Command::ExtendBooking(ExtendBookingRequest { booking_id, end_ms, ..Default::default() }))
     }
 
-    /// At times, makes a ride lasting, defers its cost, gives it a run time, or lets its draw wait. It needs cluster
-    /// version 16.
+    /// At times, makes a ride lasting, defers its cost, gives it a run time, or lets its draw wait.
     pub fn add_flags(random: &mut SmallRng, command: &mut Command) {
         if let Command::Reserve(reserve) = command
             && reserve.lines[0].resource == RIDES
@@ -203,14 +202,14 @@ impl Fair {
         }
     }
 
-    /// At times, starts the cost of a recent ride that is still as it was made. It needs cluster version 14.
+    /// At times, starts the cost of a recent ride that is still as it was made.
     pub fn start(&self, random: &mut SmallRng) -> Option<Command> {
         let hold_id = recent(random, &self.riders).filter(|_| random.random_ratio(1, 3))?;
         let if_unchanged = Some(Box::new(HoldCondition { revision: hold_id, ..Default::default() }));
         Some(Command::StartCost(StartCostRequest { hold_id, if_unchanged, ..Default::default() }))
     }
 
-    /// Two refunds of the last spend by its id, for an invoiced fair. They need cluster version 15.
+    /// Two refunds of the last spend by its id, for an invoiced fair.
     pub fn refunds(&mut self) -> Vec<Command> {
         let Some(charge_id) = self.charge.take() else { return Vec::new() };
         let refund = Command::Refund(RefundRequest { charge_id, ..Default::default() });

@@ -159,7 +159,8 @@ impl Repeater {
     }
 
     fn client(&self, from: usize, to: usize) -> RaftClient<PeerChannel> {
-        let peers = Peers::new(Arc::new(SimulatedNet::default()), CLUSTER, member(from).node_id);
+        let peers =
+            Peers::new(Arc::new(SimulatedNet::default()), CLUSTER, member(from).node_id, Default::default());
         let (to, member) = wire::decode_member(member(to));
         let channel = peers.channel(to, &member, Purpose::Replication);
         RaftClient::new(channel.expect("an address of a node"))

@@ -9,7 +9,7 @@ use std::time::Duration;
 
 use quorate::client::v1::{NodeStatus, Role};
 use quorate::client::{Client, ClientOptions};
-use quorate_ledger::value::version::{NEWEST, OLDEST, Version};
+use quorate_ledger::value::version::{NEWEST, OLDEST_SERVED, Version};
 use tokio::time::sleep;
 
 use crate::archive::Archive;
@@ -139,8 +139,8 @@ pub fn run(seed: u64, shape: &Shape) -> Result<Summary, Box<dyn Error>> {
         watchers: Watchers::new(shape.watchers),
         ..Shared::default()
     };
-    // Every other run begins at the oldest version, and is upgraded under faults by the keeper.
-    let version = if seed % 2 == 1 { OLDEST } else { NEWEST };
+    // Every other run begins at the oldest version that is served, and is upgraded under faults by the keeper.
+    let version = if seed % 2 == 1 { OLDEST_SERVED } else { NEWEST };
     let mut clients: Vec<Work> = Vec::new();
     // The keeper, the makers of small histories and the archivist, too.
     shared.working.set(shape.clients + 3);

@@ -40,7 +40,7 @@ pub struct Shape {
     pub watchers: usize,
     /// Whether old events are let go of.
     pub lets_go: bool,
-    /// Whether authentication is turned on. That needs a cluster at the newest version: an even seed.
+    /// Whether authentication is turned on.
     pub has_tenants: bool,
     /// Whether the keeper uses rules, autoscaling and alerts.
     pub has_garden: bool,

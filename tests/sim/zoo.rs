@@ -71,16 +71,13 @@ pub struct Keeper {
     /// Some of them are closed.
     holds: Vec<Held>,
     schedules: Vec<(String, String, u64)>,
-    /// Counts down to the first deletion of a resource, so that the upgrade which it needs may come among the faults.
-    put_off: u64,
-    /// Rounds of work left at cluster version 13; at 0 an upgrade goes to the newest version.
-    rounds_at_13: u8,
-    /// Whether a command of cluster version 13 was decided: from then on reservations and claims have idempotency keys.
+    /// Rounds of work until the upgrade, so that it comes among the faults; 0 at the newest version.
+    rounds_to_upgrade: u64,
+    /// Reservations have idempotency keys from the first deletion of a resource on, so that a run has both kinds.
     has_keys: bool,
-    has_names: bool,
-    /// It needs cluster version 13, so it opens when `put_off` has run out.
+    /// It opens with the first round.
     fair: Option<Fair>,
-    /// The garden opens with the fair, and so do the gateway and the pool unless the run stays at cluster version 13.
+    /// Whether the garden, the gateway and the pool open with the fair.
     has_garden: bool,
     /// The holds of the gateway; most are closed.
     calls: Vec<u64>,
@@ -108,11 +105,9 @@ impl Keeper {
             history,
             holds: Vec::new(),
             schedules: Vec::new(),
-            put_off: if version == NEWEST { 0 } else { 1 + seed / 2 % 3 },
             // The seed of the run is `seed / 100`.
-            rounds_at_13: if version < 13 && seed / 100 % 4 == 3 { 8 } else { 0 },
+            rounds_to_upgrade: if version == NEWEST { 0 } else { 1 + seed / 200 % 40 },
             has_keys: false,
-            has_names: version >= 15,
             fair: None,
             has_garden,
             calls: Vec::new(),
@@ -124,31 +119,25 @@ impl Keeper {
 
     /// Sends a few commands together, until each is answered.
     pub async fn work(&mut self) {
-        if self.put_off == 0 {
-            self.open_fair().await;
-            if self.rounds_at_13 > 0 {
-                self.rounds_at_13 -= 1;
-                if self.rounds_at_13 == 0 {
-                    self.upgrade().await;
-                }
-            }
+        self.open_fair().await;
+        if self.rounds_to_upgrade == 1 {
+            self.upgrade().await;
         }
+        self.rounds_to_upgrade = self.rounds_to_upgrade.saturating_sub(1);
         let count = self.random.random_range(1..4);
         let mut commands: Vec<Command> = (0..count).map(|_| self.next(now_ms())).collect();
         if let Some(fair) = &mut self.fair {
             commands.extend((0..count).map(|_| fair.next(&mut self.random, now_ms())));
             if self.has_garden {
                 commands.extend((0..count).map(|_| garden::next(&mut self.random)));
-                if self.rounds_at_13 == 0 {
-                    commands.push(gateway::next(&mut self.random, &self.calls, now_ms()));
-                    commands.push(gateway::lease(&mut self.random, &self.leases));
-                    commands.push(gateway::increase(&mut self.random, self.last_increase, now_ms()));
-                    commands.extend((0..count).map(|_| pool::next(&mut self.random, &self.jobs)));
-                    commands.extend(fair.extension(&mut self.random, now_ms()));
-                    commands.iter_mut().for_each(|command| Fair::add_flags(&mut self.random, command));
-                    commands.extend(fair.start(&mut self.random));
-                    commands.extend(fair.refunds());
-                }
+                commands.push(gateway::next(&mut self.random, &self.calls, now_ms()));
+                commands.push(gateway::lease(&mut self.random, &self.leases));
+                commands.push(gateway::increase(&mut self.random, self.last_increase, now_ms()));
+                commands.extend((0..count).map(|_| pool::next(&mut self.random, &self.jobs)));
+                commands.extend(fair.extension(&mut self.random, now_ms()));
+                commands.iter_mut().for_each(|command| Fair::add_flags(&mut self.random, command));
+                commands.extend(fair.start(&mut self.random));
+                commands.extend(fair.refunds());
             }
         }
         self.send(commands).await;
@@ -165,11 +154,7 @@ impl Keeper {
                 for command in garden::opening() {
                     assert_eq!(self.send(vec![command]).await, 1, "the garden opens");
                 }
-                for command in if self.rounds_at_13 == 0 {
-                    [gateway::opening(), pool::opening()].concat()
-                } else {
-                    Vec::new()
-                } {
+                for command in [gateway::opening(), pool::opening()].concat() {
                     assert_eq!(self.send(vec![command]).await, 1, "the gateway and the pool open");
                 }
             }
@@ -179,6 +164,9 @@ impl Keeper {
 
     /// Leaves the fair open for the auditor, and nothing behind that writes events for ever.
     pub async fn finish(mut self) {
+        if self.rounds_to_upgrade > 0 {
+            self.upgrade().await;
+        }
         self.open_fair().await;
         let commands = self.fair.as_ref().map(Fair::closing).unwrap_or_default();
         self.send(commands).await;
@@ -230,8 +218,7 @@ impl Keeper {
 
     /// Works only while every member answers, so it waits out the faults that are under way.
     async fn upgrade(&self) {
-        let version = if self.rounds_at_13 > 0 { 13 } else { NEWEST };
-        while let Err(error) = self.client.upgrade_cluster(version).await {
+        while let Err(error) = self.client.upgrade_cluster(NEWEST).await {
             trace::line(format_args!("keeper: not upgraded yet: {error}"));
             sleep(AGAIN * 5).await;
         }
@@ -338,9 +325,7 @@ impl Keeper {
         let until_ms = now + random.random_range(TTL_MS);
         let hold_id = held.as_ref().map_or(0, |held| held.id);
         let units = random.random_range(1..6u32).to_string();
-        let kind = random.random_range(0..KINDS);
-        self.put_off = self.put_off.saturating_sub((kind == 22).into());
-        match kind {
+        match random.random_range(0..KINDS) {
             0 => Command::CreateScope(CreateScopeRequest {
                 path: scope,
                 kind: "cage".into(),
@@ -457,18 +442,16 @@ impl Keeper {
                 ..Default::default()
             }),
             19 if held.is_some() => {
-                let units = if self.put_off == 0 && random.random_ratio(1, 4) { "0".into() } else { units };
+                let units = if random.random_ratio(1, 4) { "0".into() } else { units };
                 Command::Resize(ResizeRequest { hold_id, lines: vec![line(units)], ..Default::default() })
             }
-            20 if self.put_off == 0 && random.random_ratio(1, 2) => {
-                Command::ApplyAndPrune(ApplyAndPruneRequest {
-                    plan: Some(Plan {
-                        scopes: vec![PlannedScope { path: scope, ..Default::default() }],
-                        ..Default::default()
-                    }),
+            20 if random.random_ratio(1, 2) => Command::ApplyAndPrune(ApplyAndPruneRequest {
+                plan: Some(Plan {
+                    scopes: vec![PlannedScope { path: scope, ..Default::default() }],
                     ..Default::default()
-                })
-            }
+                }),
+                ..Default::default()
+            }),
             20 => Command::ApplyPlan(ApplyPlanRequest {
                 plan: Some(Plan {
                     scopes: vec![PlannedScope {
@@ -492,16 +475,16 @@ impl Keeper {
             21 if self.has_keys && random.random() => {
                 Command::ClaimKey(ClaimKeyRequest { digest: units, ..Default::default() })
             }
-            23 if self.put_off == 0 && random.random() => Command::UpdateResource(UpdateResourceRequest {
+            23 if random.random() => Command::UpdateResource(UpdateResourceRequest {
                 resource: pick(random, &RESOURCES[1..]).into(),
                 decimals: random.random_range(0..10),
                 ..Default::default()
             }),
-            22 if self.put_off == 0 => Command::DeleteResource(DeleteResourceRequest {
+            22 => Command::DeleteResource(DeleteResourceRequest {
                 resource: pick(random, &RESOURCES[3..]).into(),
                 ..Default::default()
             }),
-            23 if self.put_off == 0 => {
+            23 => {
                 // Mostly back, so that the tree is there for the other commands.
                 let (path, to) =
                     if random.random_ratio(1, 3) { ("aqua", "ocean") } else { ("ocean", "aqua") };
@@ -512,7 +495,7 @@ impl Keeper {
                 })
             }
             number => Command::Reserve(ReserveRequest {
-                name: if self.has_names && units == "1" { "feed".into() } else { String::new() },
+                name: if units == "1" { "feed".into() } else { String::new() },
                 lines: vec![Line { scope, resource, amount: units, ..Default::default() }],
                 mode: [Mode::Strict, Mode::Partial, Mode::Force][number % 3].into(),
                 commit: random.random_ratio(1, 5),

@@ -101,7 +101,7 @@ async fn idempotency_keys_and_hold_keys_survive_a_restore() {
 
 #[tokio::test(flavor = "multi_thread")]
 async fn members_of_another_restore_and_one_that_is_restored_again_are_refused() {
-    let mut cluster = Cluster::start(alone()).await.formed_at(12).await;
+    let mut cluster = Cluster::form(alone()).await;
     let shell = Shell::new(&cluster);
     furnish(&shell).await;
     let [older, backup] = ["older", "backup"].map(|name| file(&shell, name));
@@ -123,7 +123,6 @@ async fn members_of_another_restore_and_one_that_is_restored_again_are_refused()
         (nodes[0].epoch == 1 && nodes[2].problem.contains("different restores")).then_some(())
     })
     .await;
-    assert_eq!(cluster.nodes[0].told().await.cluster_version, 13);
     cluster.nodes[2].kill();
     restore(&cluster.nodes[2], &backup).await;
     cluster.start_node(2);

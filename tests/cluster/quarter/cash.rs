@@ -10,7 +10,6 @@ use serde_json::{Value, json};
 
 use super::decimal;
 use super::site::Site;
-use crate::harness::{Cluster, Settings};
 use crate::security::number;
 
 const PLAN: &str = r#"
@@ -128,7 +127,7 @@ impl Customer {
         self.cash.net_use -= dollars(tokens);
     }
 
-    /// A month's trade at version 16, and then the attempts of the customer's keys.
+    /// A month's trade after the upgrade, and then the attempts of the customer's keys.
     async fn live(&mut self, site: &Site, month: usize) {
         let path = self.path.clone();
         self.top_up(site, &format!("top-up-{month}")).await;
@@ -344,59 +343,71 @@ async fn close_february(site: &Site) {
     assert_eq!(reported, dollars(5 * 220), "{focus}");
 }
 
-async fn start_at_version_15() -> (Site, Vec<Customer>) {
-    let cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(15).await;
-    let (mut site, mut customers) = (Site::new(cluster, PLAN).await, Vec::new());
-    site.text("accountant", "invoice enable llm --each-child --tz Europe/Berlin").await;
-    for set_up in SET_UPS {
-        let mut customer = Customer::sign_up(&mut site, set_up).await;
-        customer.top_up(&site, "first").await;
-        // At the team, version 15 would apply the credits of both levels.
-        customer.call(&site, "", 1200).await;
-        customers.push(customer);
-    }
-    site.fails("billing", "credit add llm/packs cost_usd 12 --name twice --discount", 4, "version 16").await;
-    (site, customers)
-}
+/// The name puts these tests into the step `compat-upgrade`.
+mod upgrade {
+    use super::*;
+    use crate::released;
 
-#[tokio::test(flavor = "multi_thread")]
-#[ignore = "needs datefudge; scripts/check.sh cluster runs it"]
-async fn with_tools_each_customer_pays_once_and_cannot_lower_its_bill() {
-    let (mut site, mut customers) = start_at_version_15().await;
-    site.text("admin", "cluster upgrade").await;
-    // Version 15 billed the use of the pack again. This corrects that, so the journal omits it.
-    site.text("billing", "credit add llm/packs cost_usd 12 --name twice --discount").await;
-    join_all(customers.iter_mut().map(|it| it.live(&site, 1))).await;
-
-    site.restart_on("02-02T09:00");
-    let overruns = join_all(customers.iter_mut().map(async |it| {
-        if !["postpaid", "packs"].contains(&it.name) {
-            site.text("accountant", &format!("invoice close {} --month 2041-01", it.path)).await;
-            it.check_cash(&site).await;
+    async fn start_at_version_15() -> (Site, Vec<Customer>) {
+        let cluster = released::single(15).await;
+        let (mut site, mut customers) = (Site::new(cluster, PLAN).await, Vec::new());
+        site.text("accountant", "invoice enable llm --each-child --tz Europe/Berlin").await;
+        for set_up in SET_UPS {
+            let mut customer = Customer::sign_up(&mut site, set_up).await;
+            customer.top_up(&site, "first").await;
+            // At the team, version 15 would apply the credits of both levels.
+            customer.call(&site, "", 1200).await;
+            customers.push(customer);
         }
-        it.live(&site, 2).await;
-        // More than any customer has left.
-        it.call(&site, "/team", 15_000).await
-    }))
-    .await;
+        (site, customers)
+    }
 
-    site.restart_on("03-02T09:00");
-    close_february(&site).await;
-    join_all(customers.iter_mut().zip(overruns).map(async |(it, overrun)| {
-        it.check_cash(&site).await;
-        it.live(&site, 3).await;
-        it.refund(&site, overrun, 2000).await;
-    }))
-    .await;
+    #[tokio::test(flavor = "multi_thread")]
+    #[ignore = "needs datefudge and QUORATE_RELEASED_BIN; run scripts/check.sh compat-upgrade"]
+    async fn on_demand_each_customer_pays_once_and_cannot_lower_its_bill() {
+        let (mut site, mut customers) = start_at_version_15().await;
+        site.install_this_release().await;
+        site.text("admin", "cluster upgrade").await;
+        // Version 15 billed the use of the pack again. This corrects that, so the journal omits it.
+        site.text("billing", "credit add llm/packs cost_usd 12 --name twice --discount").await;
+        join_all(customers.iter_mut().map(|it| it.live(&site, 1))).await;
 
-    site.restart_on("04-02T09:00");
-    site.text("accountant", "invoice close llm --month 2041-03").await;
-    join_all(customers.iter_mut().map(|it| it.check_cash(&site))).await;
-    let due = |it: &Customer| {
-        it.statements.iter().map(|it| it["due"].as_str().unwrap()).collect::<Vec<_>>().join(" ")
-    };
-    assert_eq!(
-        customers.iter().map(due).collect::<Vec<_>>(),
-        ["33.20 171.20 1.20", "0.00 131.20 0.00", "8.00 76.40 0.00", "0.00 80.00 0.00", "0.00 131.20 0.00"]
-    );
+        site.restart_on("02-02T09:00");
+        let overruns = join_all(customers.iter_mut().map(async |it| {
+            if !["postpaid", "packs"].contains(&it.name) {
+                site.text("accountant", &format!("invoice close {} --month 2041-01", it.path)).await;
+                it.check_cash(&site).await;
+            }
+            it.live(&site, 2).await;
+            // More than any customer has left.
+            it.call(&site, "/team", 15_000).await
+        }))
+        .await;
+
+        site.restart_on("03-02T09:00");
+        close_february(&site).await;
+        join_all(customers.iter_mut().zip(overruns).map(async |(it, overrun)| {
+            it.check_cash(&site).await;
+            it.live(&site, 3).await;
+            it.refund(&site, overrun, 2000).await;
+        }))
+        .await;
+
+        site.restart_on("04-02T09:00");
+        site.text("accountant", "invoice close llm --month 2041-03").await;
+        join_all(customers.iter_mut().map(|it| it.check_cash(&site))).await;
+        let due = |it: &Customer| {
+            it.statements.iter().map(|it| it["due"].as_str().unwrap()).collect::<Vec<_>>().join(" ")
+        };
+        assert_eq!(
+            customers.iter().map(due).collect::<Vec<_>>(),
+            [
+                "33.20 171.20 1.20",
+                "0.00 131.20 0.00",
+                "8.00 76.40 0.00",
+                "0.00 80.00 0.00",
+                "0.00 131.20 0.00"
+            ]
+        );
+    }
 }

@@ -7,7 +7,8 @@ use serde_json::Value;
 
 use crate::backup::renew;
 use crate::clocks::fudged;
-use crate::harness::{Cluster, Directory, Finished, Node, eventually, run_under};
+use crate::harness::{Cluster, Directory, Finished, Node, eventually, run_line};
+use crate::released;
 use crate::security::number;
 
 pub struct Site {
@@ -59,12 +60,18 @@ impl Site {
         }
     }
 
+    /// Replaces the last release, on the nodes and on the command line.
+    pub async fn install_this_release(&mut self) {
+        released::replace_all(&mut self.cluster).await;
+    }
+
     async fn run_on(&self, nodes: &[Node], role: &str, words: &str) -> Finished {
         let endpoints = nodes.iter().map(Node::client_address).collect::<Vec<_>>().join(",");
-        let mut line = vec!["--endpoints", &endpoints, "--timeout", "50s"];
+        let mut line = fudged(&self.offset).to_vec();
+        line.extend([nodes[0].program().to_str().unwrap(), "--endpoints", &endpoints, "--timeout", "50s"]);
         line.extend(self.tokens.get(role).into_iter().flat_map(|token| ["--token", token]));
         line.extend(words.split(' '));
-        run_under(&self.directory, &fudged(&self.offset), &line).await
+        run_line(&self.directory, &line).await
     }
 
     pub async fn run(&self, role: &str, words: &str) -> Finished {

@@ -324,29 +324,6 @@ async fn the_request_that_creates_a_scope_is_told_of_its_clamp() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn version_13_has_none_of_it() {
-    let cluster = Cluster::start(Settings { nodes: 1, ..Settings::default() }).await.formed_at(13).await;
-    let shell = Shell::new(&cluster);
-    shell.answer("scope create acme").await;
-    for words in [
-        "commit 1 acme:api_calls=1 --actual",
-        "commit 1 acme:api_calls=0",
-        "quota set acme api_calls 9 --cap 1/day",
-        "quota set acme api_calls 9 --rate 1/1s --rate-refund --preview",
-        "credit add acme api_calls 1 --name trial",
-        "alert put low --scope acme --on balance",
-        "price set api_calls 1 --per million",
-        "price require api_calls",
-        "cost report acme --by day",
-        "scope delete acme --if-idle",
-    ] {
-        shell.failure(words, 4, &["needs cluster version 14"]).await;
-    }
-    let roles = shell.answer("auth role list").await;
-    assert!(!roles.contains("gateway") && !roles.contains("credits"), "{roles}");
-}
-
-#[tokio::test(flavor = "multi_thread")]
 async fn a_reported_cost_is_charged_with_a_markup_that_tenants_do_not_see() {
     let (cluster, admin, gateway) = priced(1).await;
     let viewer = admin.key(&cluster, "admin", "acme").await;

@@ -6,7 +6,7 @@ use quorate::client::v1::{CreateScopeRequest, Event, EventsCompacted, Policy, Se
 use quorate_codec::{command, event, view};
 use quorate_ledger::apply::{Stamp, apply};
 use quorate_ledger::command::CreateScope;
-use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::command::{Action, UpgradeCluster};
 use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::{Command, Labels, Path, Request, RequestId, State};
 use uuid::Uuid;
@@ -36,7 +36,7 @@ fn run() -> (Vec<Event>, Vec<Operation>) {
     for number in 1..=10 {
         let path = Path::parse(&format!("tree{number}")).expect("a path");
         let command = CreateScope::new(path, None, Labels::default(), None, None).expect("a scope");
-        let request = request(number, Command::CreateScope(command));
+        let request = request(number, Action::CreateScope(command).into());
         let time = u64::try_from(EPOCH.as_millis()).expect("a time") + number * 100;
         let applied = apply(&mut state, Stamp::from(time), &[request]);
         events.extend(applied.events.iter().map(|happened| event::encode(happened, Default::default())));
@@ -153,7 +153,7 @@ fn what_the_events_do_not_make_is_found() {
 fn a_period_of_a_time_that_the_read_cannot_have_had_is_found() {
     let start = u64::try_from(EPOCH.as_millis()).expect("a time");
     let (mut state, mut events) = (State::default(), Vec::new());
-    let upgrade = Command::UpgradeCluster(UpgradeCluster::to(NEWEST).expect("a version"));
+    let upgrade = Action::UpgradeCluster(UpgradeCluster::to(NEWEST).expect("a version")).into();
     let scope = Message::CreateScope(CreateScopeRequest { path: "fair".into(), ..Default::default() });
     let policy = Policy { limit: Some(amount(5)), period: "3s".into(), ..Default::default() };
     let quota = Message::SetQuota(Box::new(SetQuotaRequest {

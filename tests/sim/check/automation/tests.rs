@@ -6,9 +6,9 @@ use quorate_codec::batch;
 use quorate_codec::event::Position;
 use quorate_codec::{command, event};
 use quorate_ledger::apply::apply;
-use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::command::{Action, UpgradeCluster};
 use quorate_ledger::value::version::NEWEST;
-use quorate_ledger::{Command, Request, RequestId, State};
+use quorate_ledger::{Request, RequestId, State};
 use rand::SeedableRng as _;
 use rand::rngs::SmallRng;
 
@@ -21,7 +21,7 @@ use crate::quotas::amount;
 fn events() -> Vec<Event> {
     let mut random = SmallRng::seed_from_u64(1);
     let messages = garden::opening().into_iter().chain((0..3_000).map(|_| garden::next(&mut random)));
-    let upgrade = Command::UpgradeCluster(UpgradeCluster::to(NEWEST).expect("a version"));
+    let upgrade = Action::UpgradeCluster(UpgradeCluster::to(NEWEST).expect("a version")).into();
     let commands =
         [upgrade].into_iter().chain(messages.map(|message| command::decode(message).expect("a command")));
     let (mut state, mut events) = (State::default(), Vec::new());
