@@ -5,7 +5,8 @@
 #   scripts/build-commit.sh [--dev | --replay] COMMIT
 #
 #   --dev      with the quick profile, and our crates unoptimised: several times faster to build, and not for measurements
-#   --replay   builds this checkout's example `replay` against the commit's ledger instead, with the quick profile
+#   --replay   builds this checkout's example `replay` against the commit's ledger instead, with the quick profile, and
+#              the program `filter` beside it
 set -euo pipefail
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/env.sh"
@@ -20,7 +21,7 @@ if [[ ${1:-} == --dev ]]; then
     shift
 elif [[ ${1:-} == --replay ]]; then
     name=dev built=debug/examples/replay tables='dev[a-z.-]*' set_up=set_up_quick dropped='^#'
-    targets=(--workspace --example replay) sources=(crates/ledger/examples/replay/*)
+    targets=(--workspace --example replay --example filter) sources=(crates/ledger/examples/replay/*)
     shift
 fi
 (($# == 1)) || die "usage: scripts/build-commit.sh [--dev | --replay] COMMIT"
@@ -38,6 +39,9 @@ if [[ ! -x $program ]]; then
     git archive "$commit" | tar -x -C "$work"
     for source in "${sources[@]}"; do cp --parents "$source" "$work"; done
     cd "$work"
+    if ((${#sources[@]})); then
+        printf '\n[[example]]\nname = "filter"\npath = "examples/replay/filter.rs"\n' >>crates/ledger/Cargo.toml
+    fi
     # Built alike: its profiles give way to ours.
     awk '/^\[/ { skip = /^\[profile\./ } !skip' Cargo.toml >manifest
     printf '%s\n' "$profile" | cat manifest - >Cargo.toml
@@ -52,6 +56,7 @@ if [[ ! -x $program ]]; then
     CARGO_BUILD_BUILD_DIR=$cache CARGO_TARGET_DIR=$work/target \
         cargo build --profile "$name" --locked --quiet "${targets[@]}" >&2
     mkdir -p "${program%/*}"
+    if ((${#sources[@]})); then cp target/debug/examples/filter "${program%/*}"; fi
     cp "target/$built" "$program.new"
     mv "$program.new" "$program"
 fi

@@ -1,7 +1,7 @@
 #!/usr/bin/env bash
 # Checks that this checkout decides as the last release does, at each cluster version of that release. The ledger's
 # tests generate a million commands for a version, and both ledgers must give them the same event bytes, outcomes and
-# state digests.
+# state digests. The release first filters out the commands that it would have refused before its log.
 #
 #   scripts/compare-release.sh [VERSION…]   shows the first difference, if there is one; by default at every version
 #   scripts/compare-release.sh --record     adds the release's newest version to the recording that the gate replays
@@ -22,6 +22,9 @@ set_up_quick
 cargo build --locked --quiet --workspace --example replay
 current=$CARGO_TARGET_DIR/debug/examples/replay
 released=$(scripts/build-commit.sh --replay "$RELEASE")
+
+# Leaves out the requests that the release would have refused before its log.
+logged() { "${released%/*}/filter" "$1"; }
 
 # Empty fields are left out, because those that the release lacks would bury the difference.
 details() { "$@" <"$work/entries" | grep -Ev ': (None|\[\]|\{\}|false|""),$'; }
@@ -49,10 +52,10 @@ generate() { # VERSION EXTREME_COMMANDS
         # The tests of scale count allocations, and their states take too long to digest.
         "${test[@]}" --test ledger -- :: --skip=ten_times \
             --skip={released,coverage,bounds,packed,pool::scale,pool::work,pool::backlog}::
-        "${test[@]}" --test ledger_model
+        "${test[@]}" --test ledger_model -- --skip=older_ledger
     else
         # The other generators aim at newer commands.
-        "${test[@]}" --test ledger_model -- extremes::
+        "${test[@]}" --test ledger_model -- extremes:: --skip=older_ledger
     fi
 }
 
@@ -71,7 +74,8 @@ case $* in
     gzip -dc "$KEPT/entries.gz" >"$work/entries"
     # The scripts, the first ledgers of each other test, and more of those that draw on every command or on a pool.
     joined "$work/$version" -size -128k \
-        \( -path '*/scripts/*' -o -name '*-[01]' -o -name 'extremes*-?' -o -name 'pool::*-?' \) >>"$work/entries"
+        \( -path '*/scripts/*' -o -name '*-[01]' -o -name 'extremes*-?' -o -name 'pool::*-?' \) |
+        logged "$version" >>"$work/entries"
     compare
     cp "$work/released" "$KEPT/results.txt"
     gzip -9n <"$work/entries" >"$KEPT/entries.gz"
@@ -79,7 +83,7 @@ case $* in
 *)
     for version in "${@:-${VERSIONS[@]}}"; do
         generate "$version" $((COMMANDS * 11 / 10))
-        joined "$work/$version" >"$work/entries"
+        joined "$work/$version" | logged "$version" >"$work/entries"
         compare
         count=$(awk -v version="$version" '$1 == version { sum += $2 } END { print sum + 0 }' "$work/released")
         ((count >= COMMANDS)) || die "only $count commands were decided at version $version"

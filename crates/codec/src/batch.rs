@@ -412,7 +412,7 @@ mod tests {
         };
         let requests: Vec<_> = (0..70).map(request).collect();
         let entry = encode(&1.into(), &requests);
-        let mut reader = Reader::open(&entry, None).expect("an entry");
+        let mut reader = Reader::open(&entry).expect("an entry");
         let mut decoded = reader.part().requests.clone();
         while reader.go_on().expect("a part") {
             decoded.extend_from_slice(&reader.part().requests);

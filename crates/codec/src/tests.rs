@@ -135,6 +135,7 @@ fn plan() -> Plan {
         resources: vec![resource()],
         templates: vec![template],
         scopes: vec![scope(path("acme"), true), scope(path("acme/ml"), false)],
+        ..Plan::default()
     }
 }
 
@@ -151,45 +152,47 @@ fn hold_commands() -> Vec<Command> {
         if_sequence: Some(7),
     };
     let reserve = |lines, mode, commit, ttl_ms, tags| {
-        Command::Reserve(Reserve::with(lines, mode, commit, ttl_ms, tags).expect("a reservation"))
+        Command::from(Action::Reserve(
+            Reserve::with(lines, mode, commit, ttl_ms, tags).expect("a reservation"),
+        ))
     };
     vec![
         reserve(vec![line(None), line(None)], Mode::Strict, true, None, None),
         reserve(vec![line(Some("1.5"))], Mode::Partial, false, Some(5), tags()),
         reserve(vec![line(None)], Mode::Force, false, None, tags()),
-        Command::Commit(Commit::all(3)),
-        Command::Commit(Commit::new(3, lines(), false).expect("a commit")),
-        Command::Release(Release::all(3)),
-        Command::Release(Release::new(3, lines()).expect("a release")),
-        Command::Renew(Renew::new(3, 1000).expect("a renewal")),
-        Command::Resize(Resize::new(3, lines()).expect("a resizing")),
+        Command::commit(3),
+        Command::settle(3, Settlement::Commit(Commit::new(lines(), false, false).expect("a commit"))),
+        Command::release(3),
+        Command::settle(3, Settlement::release(lines()).expect("a release")),
+        Command::settle(3, Settlement::renew(1000).expect("a renewal")),
+        Command::settle(3, Settlement::resize(lines()).expect("a resizing")),
     ]
 }
 
-fn policy_commands() -> Vec<Command> {
+fn policy_actions() -> Vec<Action> {
     let (scope, resource, if_version) = (path("acme/ml"), name("vcpus"), Some(0));
     let set = |policy, fields, effective_at| {
         let (scope, resource) = (scope.clone(), resource.clone());
-        Command::SetQuota(Box::new(SetQuota { scope, resource, policy, fields, effective_at, if_version }))
+        Action::SetQuota(Box::new(SetQuota { scope, resource, policy, fields, effective_at, if_version }))
     };
     let masked = NewPolicy { soft: Some(number("3")), ..NewPolicy::default() };
     vec![
         set(said(), None, Some(9)),
         set(NewPolicy { limit: NewLimit::Unlimited, ..NewPolicy::default() }, None, None),
         set(masked, Some(vec![PolicyField::Soft, PolicyField::Overcommit]), None),
-        Command::AdjustQuota(
+        Action::AdjustQuota(
             AdjustQuota::new(scope.clone(), resource.clone(), number("-2.5"), None).expect("an adjustment"),
         ),
-        Command::DeleteQuota(DeleteQuota { scope: scope.clone(), resource: resource.clone(), if_version }),
-        Command::LockQuota(
+        Action::DeleteQuota(DeleteQuota { scope: scope.clone(), resource: resource.clone(), if_version }),
+        Action::LockQuota(
             LockQuota::new(scope.clone(), resource.clone(), "why", if_version).expect("a lock"),
         ),
-        Command::UnlockQuota(UnlockQuota {
+        Action::UnlockQuota(UnlockQuota {
             scope: scope.clone(),
             resource: resource.clone(),
             if_version: None,
         }),
-        Command::OverrideQuota(Box::new(
+        Action::OverrideQuota(Box::new(
             OverrideQuota::new(
                 scope.clone(),
                 resource.clone(),
@@ -201,8 +204,8 @@ fn policy_commands() -> Vec<Command> {
             )
             .expect("an override"),
         )),
-        Command::CancelSchedule(CancelSchedule { scope, resource: resource.clone(), id: 12, if_version }),
-        Command::TransferQuota(Box::new(
+        Action::CancelSchedule(CancelSchedule { scope, resource: resource.clone(), id: 12, if_version }),
+        Action::TransferQuota(Box::new(
             TransferQuota::new(
                 resource,
                 path("acme/ml"),
@@ -217,46 +220,46 @@ fn policy_commands() -> Vec<Command> {
     ]
 }
 
-fn tree_commands() -> Vec<Command> {
+fn tree_actions() -> Vec<Action> {
     let schema = || Some(Schema::parse("organization/team").expect("a schema"));
     let create = |path, kind, schema, child_policy| {
         CreateScope::new(path, kind, labels(), schema, child_policy).expect("a scope")
     };
     vec![
-        Command::CreateScope(create(
+        Action::CreateScope(create(
             path("acme"),
             Some(name("organization")),
             schema(),
             Some(ChildPolicy::SumWithinParent),
         )),
-        Command::CreateScope(create(path("acme/ml"), None, None, None)),
-        Command::UpdateScope(
+        Action::CreateScope(create(path("acme/ml"), None, None, None)),
+        Action::UpdateScope(
             UpdateScope::new(path("acme"), Some(Labels::default()), None, None).expect("an update"),
         ),
-        Command::UpdateScope(UpdateScope::new(path("acme"), None, schema(), None).expect("an update")),
-        Command::MoveScope(MoveScope::new(path("acme/ml"), path("acme/web/ml"), true).expect("a move")),
-        Command::DeleteScope(DeleteScope { path: path("acme"), recursive: true }),
-        Command::RegisterResource(resource()),
-        Command::CompactEvents(17),
-        Command::PutTemplate(plan().templates.remove(0)),
-        Command::ApplyTemplate(ApplyTemplate {
+        Action::UpdateScope(UpdateScope::new(path("acme"), None, schema(), None).expect("an update")),
+        Action::MoveScope(MoveScope::new(path("acme/ml"), path("acme/web/ml"), true).expect("a move")),
+        Action::DeleteScope(DeleteScope { path: path("acme"), recursive: true }),
+        Action::RegisterResource(resource()),
+        Action::CompactEvents(17),
+        Action::PutTemplate(plan().templates.remove(0)),
+        Action::ApplyTemplate(ApplyTemplate {
             scope: path("acme"),
             template: name("small"),
             if_template_version: Some(2),
         }),
-        Command::ApplyPlan(plan()),
+        Action::ApplyPlan(plan().into()),
     ]
 }
 
 fn commands() -> Vec<Command> {
-    let mut commands: Vec<Command> =
-        hold_commands().into_iter().chain(policy_commands()).chain(tree_commands()).collect();
+    let mut commands = hold_commands();
+    commands.extend(policy_actions().into_iter().chain(tree_actions()).map(Command::from));
     let parts: Vec<Command> = commands
         .iter()
-        .filter(|command| !matches!(command, Command::ApplyPlan(_) | Command::ApplyTemplate(_)))
+        .filter(|command| !matches!(command.action, Action::ApplyPlan(_) | Action::ApplyTemplate(_)))
         .cloned()
         .collect();
-    commands.push(Command::Batch(Batch::new(parts).expect("a batch")));
+    commands.push(Action::Batch(Batch::new(parts).expect("a batch")).into());
     commands
 }
 
@@ -311,7 +314,7 @@ fn commands_are_encoded_as_they_always_were() {
     let requests: Vec<_> = commands().into_iter().map(request).collect();
     let entry = batch::encode(&Stamp::from(0), &requests);
     let encoded = batch::decode(&entry).expect("what was encoded").commands.concat();
-    let batches = requests.iter().filter(|request| matches!(request.command, Command::Batch(_)));
+    let batches = requests.iter().filter(|request| matches!(request.command.action, Action::Batch(_)));
     let fingerprints: Vec<_> = batches.map(|request| batch::fingerprint(&request.command)).collect();
     let digest = crate::proof::merkle::leaf(&[encoded.as_slice(), &fingerprints.concat()].concat());
     assert_eq!(digest.to_string(), "CY7n7laMgMQC23MDGHKPTGatkY0czdgTX/AoosBxvmY=");
@@ -712,6 +715,23 @@ fn hold_bodies() -> Vec<Body> {
     ]
 }
 
+/// The event of a timer.
+fn event_with(body: Body, details: EventDetails) -> Event {
+    Event {
+        revision: 12,
+        time: 13,
+        cause: Cause::Time,
+        part: None,
+        body,
+        touched: Vec::new(),
+        details: details.into(),
+    }
+}
+
+fn event_of(body: Body) -> Event {
+    event_with(body, EventDetails::default())
+}
+
 #[test]
 fn events_come_back_as_they_were() {
     let id = request_id();
@@ -730,29 +750,16 @@ fn events_come_back_as_they_were() {
     };
     let causes = [Cause::Time, Cause::Request { id, fingerprint: [7; 16], actor: "alice".into() }];
     let parts = [None, Some(Part { index: 0, of: 2 })];
-    for body in tree_bodies()
-        .into_iter()
-        .chain(policy_bodies())
-        .chain(hold_bodies())
-        .chain(timed::bodies())
-        .chain(gateway::bodies())
-        .chain(pool::bodies())
-    {
+    let bodies = tree_bodies().into_iter().chain(policy_bodies()).chain(hold_bodies());
+    for sample in bodies.map(event_of).chain(timed::events()).chain(gateway::events()).chain(pool::events()) {
         for (cause, part) in causes.clone().into_iter().zip(parts) {
-            let event = Event {
-                revision: 12,
-                time: 13,
-                cause,
-                part,
-                body: body.clone(),
-                touched: vec![touched.clone()],
-            };
+            let event = Event { cause, part, touched: vec![touched.clone()], ..sample.clone() };
             let position = Position { term: 1, index: 2 };
             let message = event::encode(&event, position);
             let mut written = Vec::new();
             let asked = &mut event::Unwritten::Nothing;
             event::write(&mut Writer(&mut written), &event, position, "", asked);
-            assert_eq!(written, message.encode_to_vec(), "{body:?}");
+            assert_eq!(written, message.encode_to_vec(), "{event:?}");
             look_into(&message, &written);
             exported_in_json(&message);
             assert_eq!(event::decode(message, &decimals), Ok(event));
@@ -760,18 +767,12 @@ fn events_come_back_as_they_were() {
     }
 }
 
-/// A line of an export is read as the message that it was made of, and most of them without one.
+/// A line of an export is read as the message that it was made of.
 fn exported_in_json(event: &v1::Event) {
     let record = v1::export_record::Record::Event(event.clone());
     let record = v1::ExportRecord { record: Some(record), leaf_hash: vec![7; 32] };
     let line = serde_json::to_string(&record).expect("JSON");
-    match json::record(line.as_bytes()) {
-        Some(encoded) => assert_eq!(encoded, record.encode_to_vec(), "{line}"),
-        None => {
-            let rare = ["_mask\":\"", "\"below\":[", "\"transfer_ids\":[", "booking_ids\":["];
-            assert!(rare.iter().any(|field| line.contains(field)), "{line}");
-        }
-    }
+    assert_eq!(json::record(line.as_bytes()).expect(&line), record);
 }
 
 fn all_rows() -> Vec<Row> {

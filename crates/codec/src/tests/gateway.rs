@@ -1,6 +1,6 @@
 //! Samples of actual use, caps, credits and prices by label.
 
-use quorate_ledger::event::{CreditChange, CreditEvent, Itemization, PriceListed};
+use quorate_ledger::event::{CreditChange, CreditEvent, PriceListed};
 use quorate_ledger::hold::Unsettled;
 use quorate_ledger::money::{
     CostKey, Credit, CreditPayment, CreditTerms, Ending, LineItem, Phase, PriceEntry, PriceKey, PriceStep,
@@ -41,7 +41,7 @@ fn step() -> PriceStep {
 pub(super) fn commands() -> Vec<Command> {
     let credit = || CreditName::new(path("acme"), name("cost_usd"), "payment 7").expect("a name");
     let add = |priority, from, until| {
-        Command::AddCredit(Box::new(AddCredit {
+        Action::AddCredit(Box::new(AddCredit {
             credit: credit(),
             amount: number("25.5"),
             priority,
@@ -52,12 +52,12 @@ pub(super) fn commands() -> Vec<Command> {
     let price = |amount, per_million, entry| {
         let mut price = SetPrice::new(name("tokens"), None, None, amount, false, None).expect("a price");
         (price.per_million, price.entry) = (per_million, entry);
-        Command::SetPrice(Box::new(price))
+        Action::SetPrice(Box::new(price))
     };
     let set = |fields| {
         let policy = NewPolicy { pacing: pacing(number), ..NewPolicy::default() };
         let (scope, resource) = (path("acme"), name("tokens"));
-        Command::SetQuota(Box::new(SetQuota {
+        Action::SetQuota(Box::new(SetQuota {
             scope,
             resource,
             policy,
@@ -67,12 +67,15 @@ pub(super) fn commands() -> Vec<Command> {
         }))
     };
     let zero = vec![HoldAmount { amount: Decimal::ZERO, ..lines().remove(0) }];
-    let mut commands = vec![
+    let actions = [
         add(0, None, None),
         add(50, Some(8), Some(9)),
-        Command::VoidCredit(Box::new(credit())),
-        Command::Commit(Commit::new(3, zero, true).expect("a commit")),
-        Command::CommitActual(Box::new(CommitActual::new(3, lines(), labels()).expect("a commit"))),
+        Action::VoidCredit(Box::new(credit())),
+        Action::Settle(HoldRef::Id(3), Settlement::Commit(Commit::new(zero, true, false).expect("a commit"))),
+        Action::Settle(
+            HoldRef::Id(3),
+            Settlement::Actual(Box::new(CommitActual::new(lines(), labels()).expect("a commit"))),
+        ),
         price(Some(number("2.5")), true, None),
         price(Some(Decimal::ZERO), false, Some(labels())),
         price(None, false, Some(labels())),
@@ -81,18 +84,24 @@ pub(super) fn commands() -> Vec<Command> {
         set(None),
         set(Some(vec![PolicyField::Caps, PolicyField::RateRefund])),
     ];
-    commands.push(Command::Batch(Batch::new(commands.clone()).expect("a batch")));
+    let mut commands = Vec::from(actions.map(Command::from));
+    commands.push(Action::Batch(Batch::new(commands.clone()).expect("a batch")).into());
     commands
 }
 
-pub(super) fn bodies() -> Vec<Body> {
+pub(super) fn events() -> Vec<Event> {
     let changes = [CreditChange::Added, CreditChange::Started, CreditChange::Expired, CreditChange::Voided];
     let credit = |change| {
-        Body::Credit(Box::new(CreditEvent { scope: SCOPE, resource: RESOURCE, terms: terms(), change }))
+        event_of(Body::Credit(Box::new(CreditEvent {
+            scope: SCOPE,
+            resource: RESOURCE,
+            terms: terms(),
+            change,
+        })))
     };
-    let itemized = |mut body: Body| {
+    let itemized = |Event { body, details, .. }| {
         let key = CostKey { scope: SCOPE, priced: RESOURCE, budget: PRICED.budget };
-        *body.itemization_mut() = Itemization {
+        let details = EventDetails {
             spent_at: Some(5),
             items: vec![LineItem {
                 key,
@@ -102,9 +111,9 @@ pub(super) fn bodies() -> Vec<Body> {
             }],
             payments: vec![CreditPayment { scope: SCOPE, resource: PRICED.budget, amount: number("-1") }],
             actual_of: Some(3),
-            ..Itemization::default()
+            ..(*details).clone()
         };
-        body
+        event_with(body, details)
     };
     let listed = PriceListed {
         key: PRICED,
@@ -112,11 +121,11 @@ pub(super) fn bodies() -> Vec<Body> {
         step: step(),
         names: (name("tokens"), None, name("cost_usd")),
     };
-    let spends = timed::bodies().into_iter().filter(|body| matches!(body.plain(), Body::Consumed(_)));
-    let mut bodies: Vec<Body> = spends.chain([credit(CreditChange::Added)]).map(itemized).collect();
-    bodies.extend(changes.map(credit));
-    bodies.push(Body::PriceListed(Box::new(listed)));
-    bodies
+    let spends = timed::events().into_iter().filter(|event| matches!(event.body, Body::Consumed(_)));
+    let mut events: Vec<Event> = spends.chain([credit(CreditChange::Added)]).map(itemized).collect();
+    events.extend(changes.map(credit));
+    events.push(event_of(Body::PriceListed(Box::new(listed))));
+    events
 }
 
 pub(super) fn rows() -> Vec<Row> {

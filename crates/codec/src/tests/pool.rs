@@ -1,6 +1,6 @@
 //! Guarantees, waiters, victims and extended bookings: samples for the round trips, and their own tests.
 
-use quorate_ledger::event::{QueueChange, QueueEvent, QueueScanned, Scheduled, WaitEnd};
+use quorate_ledger::event::{QueueChange, QueueEvent, QueueScanned, WaitEnd};
 use quorate_ledger::hold::{HoldFlags, HoldName, JobTerms, RunTime};
 use quorate_ledger::pool::{
     Borrowing, Cursor, Draw, Earmark, History, LaneHistory, Notice, NoticeCause, PoolRow, Preemptible,
@@ -84,7 +84,7 @@ pub(super) fn commands() -> Vec<Command> {
     let set = |fields| {
         let policy = NewPolicy { pacing: pacing(number), ..NewPolicy::default() };
         let (scope, resource) = (path("acme"), name("vcpus"));
-        Command::SetQuota(Box::new(SetQuota {
+        Action::SetQuota(Box::new(SetQuota {
             scope,
             resource,
             policy,
@@ -101,7 +101,7 @@ pub(super) fn commands() -> Vec<Command> {
         PolicyField::MaxRun,
         PolicyField::HalfLife,
     ];
-    let extend = Command::ExtendBooking(ExtendBooking::new(7, 9).expect("an extension"));
+    let extend = Action::ExtendBooking(ExtendBooking::new(7, 9).expect("an extension"));
     let flagged = [
         request(|message| message.lasting = true),
         Message::UpdateHold(v1::UpdateHoldRequest { hold_id: 3, priority: Some(0), ..Default::default() }),
@@ -134,7 +134,8 @@ pub(super) fn commands() -> Vec<Command> {
     reservations()
         .into_iter()
         .chain(flagged)
-        .chain([set(None), set(Some(fields)), extend, Command::StartCost(3)])
+        .chain([set(None), set(Some(fields)), extend].map(Command::from))
+        .chain([Command::settle(3, Settlement::StartCost)])
         .collect()
 }
 
@@ -152,21 +153,21 @@ fn reserved() -> Reserved {
 }
 
 /// A preemptible hold, and the grants of two waiters whose ids are below the revision.
-fn grants() -> [Body; 3] {
+fn grants() -> [Event; 3] {
     [
         (12, LOWEST, None),
         (3, FIRM, Some((0, "".into()))),
         (3, Scheduling { priority: 7, ..LOWEST }, Some((5, "bob".into()))),
     ]
     .map(|(hold, scheduling, queued)| {
-        let mut body = Body::Reserved(Reserved { hold, ..reserved() });
-        body.itemization_mut().scheduled =
-            Some(Scheduled { scheduling, flags: LASTING, job: JOB, name: Some("ada".into()), queued });
-        body
+        let name = Some("ada".into());
+        let details =
+            EventDetails { scheduling, flags: LASTING, job: Some(JOB), name, queued, ..Default::default() };
+        event_with(Body::Reserved(Reserved { hold, ..reserved() }), details)
     })
 }
 
-pub(super) fn bodies() -> Vec<Body> {
+pub(super) fn events() -> Vec<Event> {
     let origin = Origin { actor: "bob".into(), consumer: Some("alice".into()), job: Some("job-1".into()) };
     let queue = |change| {
         let alternatives =
@@ -197,14 +198,15 @@ pub(super) fn bodies() -> Vec<Body> {
     let scanned =
         |progress| Body::QueueScanned(Box::new(QueueScanned { root: SCOPE, path: path("acme"), progress }));
     let [.., mut itemized] = grants();
-    itemized.itemization_mut().actual_of = Some(3);
+    itemized.details.edit(|details| details.actual_of = Some(3));
     let extended = Body::BookingExtended {
         id: 7,
         lines: reserved().lines,
         window: Window { start: 5, end: 9 },
         previous_end: 8,
     };
-    changes.map(queue).chain(PROGRESS.map(scanned)).chain(grants()).chain([itemized, extended]).collect()
+    let bodies = changes.map(queue).chain(PROGRESS.map(scanned)).chain([extended]);
+    bodies.map(event_of).chain(grants()).chain([itemized]).collect()
 }
 
 pub(super) fn rows() -> Vec<Row> {
@@ -306,7 +308,7 @@ fn a_keyed_extension_may_compute_its_end_again() {
             key: "k".into(),
             ..Default::default()
         };
-        let Ok(Command::Keyed(keyed)) = command::decode(Message::ExtendBooking(message)) else {
+        let Ok(Command { key: Some(keyed), .. }) = command::decode(Message::ExtendBooking(message)) else {
             panic!("a keyed command")
         };
         keyed.fingerprint
@@ -326,24 +328,15 @@ fn a_redacted_guarantee_keeps_its_rule_and_has_no_figures() {
 
 #[test]
 fn a_grant_without_cost_has_no_itemization() {
-    for body in grants() {
-        let event =
-            Event { revision: 12, time: 13, cause: Cause::Time, part: None, body, touched: Vec::new() };
+    for event in grants() {
         assert_eq!(event::encode(&event, Position::default()).itemization, None);
     }
 }
 
 #[test]
 fn abridged_events_of_a_pool_come_back_byte_for_byte() {
-    let event = |(body, revision)| Event {
-        revision,
-        time: 13,
-        cause: Cause::Time,
-        part: None,
-        body,
-        touched: Vec::new(),
-    };
-    let events: Vec<Event> = bodies().into_iter().zip(1..).map(event).collect();
+    let events: Vec<Event> =
+        events().into_iter().zip(1..).map(|(event, revision)| Event { revision, ..event }).collect();
     let mut abridged = event::abridged::AbridgedEntry::new(0, Position::default());
     abridged.add_due(&events);
     let full = event::write_entry(&events, &[], &batch::commands(&[]), Position::default());

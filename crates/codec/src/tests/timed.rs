@@ -46,45 +46,50 @@ pub(super) fn commands() -> Vec<Command> {
     let set = |policy, fields| {
         let (scope, resource) = (path("acme"), name("vcpus"));
         let set = SetQuota { scope, resource, policy, fields, effective_at: None, if_version: None };
-        Command::SetQuota(Box::new(set))
+        Action::SetQuota(Box::new(set))
     };
     let price = |scope, into, amount, per_hour, at| {
         let price = SetPrice::new(name("vcpus"), scope, into, amount, per_hour, at);
-        Command::SetPrice(Box::new(price.expect("a price")))
+        Action::SetPrice(Box::new(price.expect("a price")))
     };
     let book = |start, purpose, lapse_after_ms, repeat| {
         let booking = CreateBooking::new(lines(), start, 30, purpose, lapse_after_ms, repeat);
-        Command::CreateBooking(Box::new(booking.expect("a booking")))
+        Action::CreateBooking(Box::new(booking.expect("a booking")))
     };
-    let forced = |command| Command::Forced(Box::new(Forced::new(command).expect("it can be forced")));
+    let close = || {
+        Action::Settle(
+            HoldRef::Id(3),
+            Settlement::Commit(Commit::new(Vec::new(), true, true).expect("a commit")),
+        )
+    };
     let only_period = Timing { period: Some(Every::Span(5_400_000)), ..Timing::NONE };
-    let mut commands = vec![
+    let actions = [
         set(NewPolicy { timing: timing(number), ..said() }, None),
         set(NewPolicy { timing: only_period, ..NewPolicy::default() }, Some(vec![PolicyField::Period])),
-        Command::Consume(Consume::new(lines(), tags(), true).expect("a spend")),
-        Command::Consume(Consume::new(lines(), Tags::default(), false).expect("a spend")),
-        Command::Refund(Refund::new(lines(), tags(), Some(9)).expect("a refund")),
-        Command::Refund(Refund::new(lines(), Tags::default(), None).expect("a refund")),
-        Command::ResetQuota(ResetQuota { scope: path("acme"), resource: name("vcpus"), if_version: Some(0) }),
+        Action::Consume(Consume::new(lines(), tags(), true).expect("a spend")),
+        Action::Consume(Consume::new(lines(), Tags::default(), false).expect("a spend")),
+        Action::Refund(Refund::new(lines(), tags(), Some(9)).expect("a refund")),
+        Action::Refund(Refund::new(lines(), Tags::default(), None).expect("a refund")),
+        Action::ResetQuota(ResetQuota { scope: path("acme"), resource: name("vcpus"), if_version: Some(0) }),
         price(Some(path("acme")), Some(name("credits")), Some(number("0")), true, Some(9)),
         price(None, None, Some(number("0.04")), false, None),
         price(Some(path("acme")), None, None, false, None),
         book(Some(20), "training", Some(5), Some(Repeat { weekly: true, count: 3, zone: zone() })),
         book(None, "", None, None),
-        Command::CancelBooking(7),
-        Command::CommitAndClose(Commit::all(3)),
-        forced(Command::Commit(Commit::all(3))),
-        forced(Command::CommitAndClose(Commit::all(3))),
-        forced(set(said(), None)),
+        Action::CancelBooking(7),
+        close(),
     ];
-    commands.extend(hold_commands().into_iter().filter_map(|command| match command {
-        Command::Reserve(reserve) if reserve.mode == Mode::Strict => {
-            Some(Command::ReserveBooked(Box::new(ReserveBooked { reserve, booking: 7 })))
+    let mut commands = Vec::from(actions.map(Command::from));
+    let forced = [Command::commit(3), close().into(), set(said(), None).into()];
+    commands.extend(forced.map(|command| Command { force: true, ..command }));
+    commands.extend(hold_commands().into_iter().filter_map(|command| match command.action {
+        Action::Reserve(reserve) if reserve.mode == Mode::Strict => {
+            Some(Action::Reserve(reserve.drawing_on(7).expect("a draw")).into())
         }
         _ => None,
     }));
-    commands.push(Command::Batch(Batch::new(commands.clone()).expect("a batch")));
-    commands.push(Command::CountDenials(CountDenials::new(vec![(quota_name(), 12)]).expect("counts")));
+    commands.push(Action::Batch(Batch::new(commands.clone()).expect("a batch")).into());
+    commands.push(Action::CountDenials(CountDenials::new(vec![(quota_name(), 12)]).expect("counts")).into());
     commands
 }
 
@@ -107,7 +112,7 @@ pub(super) fn rejections() -> Vec<Rejection> {
     ]
 }
 
-pub(super) fn bodies() -> Vec<Body> {
+pub(super) fn events() -> Vec<Event> {
     let (scope, resource, version) = (SCOPE, RESOURCE, 5);
     let lines = |held, used| {
         let (held, used) = (amount(held), amount(used));
@@ -117,8 +122,9 @@ pub(super) fn bodies() -> Vec<Body> {
     let spend = |hold, overruns| {
         Box::new(Spend { hold, origin: origin(), lines: lines("0", "1.25"), labels: labels(), overruns })
     };
-    let annotated =
-        |body, cost, booking, broken| Body::Annotated(Box::new(Annotated { body, cost, booking, broken }));
+    let detailed = |body, cost, booking, broken| {
+        event_with(body, EventDetails { cost, booking, broken, ..Default::default() })
+    };
     let cost = |billing, amount| {
         Some(Costing {
             charges: vec![Charged { key: CHARGED, amount: number(amount) }],
@@ -135,24 +141,26 @@ pub(super) fn bodies() -> Vec<Body> {
         drain: None,
         scheduled: None,
     };
-    let mut bodies = vec![
-        set(),
-        annotated(set(), None, None, vec![7, 8]),
-        Body::Consumed(spend(None, Vec::new())),
-        annotated(Body::Consumed(spend(Some(3), overruns())), cost(None, "0.5"), None, Vec::new()),
-        annotated(
+    let with_details = [
+        detailed(set(), None, None, vec![7, 8]),
+        detailed(Body::Consumed(spend(Some(3), overruns())), cost(None, "0.5"), None, Vec::new()),
+        detailed(
             Body::Refunded { spend: spend(None, Vec::new()), spent_at: 9 },
             cost(None, "-0.5"),
             None,
             Vec::new(),
         ),
-        annotated(
+        detailed(
             Body::Accrued { hold: 3, origin: origin(), through: 9 },
             cost(Some(billing()), "2"),
             None,
             Vec::new(),
         ),
-        annotated(hold_bodies().remove(1), None, Some(7), Vec::new()),
+        detailed(hold_bodies().remove(1), None, Some(7), Vec::new()),
+    ];
+    let mut bodies = vec![
+        set(),
+        Body::Consumed(spend(None, Vec::new())),
         Body::QuotaReset { scope, resource, used: amount("1.25"), version },
         Body::DenialsCounted { counts: vec![(quota_name(), 12)] },
         Body::PriceSet {
@@ -190,7 +198,7 @@ pub(super) fn bodies() -> Vec<Body> {
         lines: lines("2", "0"),
         windows_left: 1,
     }));
-    bodies
+    bodies.into_iter().map(event_of).chain(with_details).collect()
 }
 
 pub(super) fn rows() -> Vec<Row> {

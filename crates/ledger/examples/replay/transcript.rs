@@ -22,9 +22,11 @@ pub fn ledgers(mut recording: &[u8]) -> Vec<Vec<&[u8]>> {
     ledgers
 }
 
-/// The last cluster version, the number of commands at it, and a hash of all events, outcomes, previews and digests.
+/// The last cluster version, the number of commands at it, a hash of the last state digest, and a hash of all events,
+/// outcomes, previews and digests.
 pub fn of(entries: &[&[u8]], show: impl Fn(&[Request], &Applied)) -> String {
     let (mut state, mut hash, mut commands) = (State::default(), Sha256::new(), 0);
+    let mut digest = String::new();
     for (index, entry) in entries.iter().enumerate() {
         let entry = batch::decode(entry).expect("a log entry");
         let mut add = |applied: Applied| {
@@ -47,9 +49,11 @@ pub fn of(entries: &[&[u8]], show: impl Fn(&[Request], &Applied)) -> String {
         add(apply(&mut state, entry.stamp, &entry.requests));
         commands = if state.version() == version { commands + entry.requests.len() } else { 0 };
         if (entries.len() - index) % ENTRIES_PER_DIGEST == 1 {
-            hash.update(StateDigest::of(&state).to_string());
+            digest = StateDigest::of(&state).to_string();
+            hash.update(&digest);
         }
     }
     let hash = u64::from_be_bytes(hash.finalize()[..8].try_into().expect("8 bytes"));
-    format!("{} {commands} {hash:016x}", state.version())
+    let digest = u32::from_be_bytes(Sha256::digest(digest)[..4].try_into().expect("4 bytes"));
+    format!("{} {commands} {digest:08x} {hash:016x}", state.version())
 }

@@ -243,7 +243,7 @@ mod tests {
 
     fn create(text: &str) -> Command {
         let create = CreateScope::new(path(text), None, Default::default(), None, None);
-        Command::CreateScope(create.expect("a scope"))
+        Action::CreateScope(create.expect("a scope")).into()
     }
 
     #[test]
@@ -257,8 +257,9 @@ mod tests {
             let request = Request { id, fingerprint: [0; 16], actor: "".into(), reason: "".into(), command };
             assert!(apply(&mut state, 1, &[request]).outcomes[0].verdict.is_ok(), "{path}");
         }
-        let relocate =
-            |from, to| Command::MoveScope(MoveScope::new(path(from), path(to), false).expect("a move"));
+        let relocate = |from, to| {
+            Command::from(Action::MoveScope(MoveScope::new(path(from), path(to), false).expect("a move")))
+        };
         let vcpus = Name::parse("vcpus").expect("a name");
         let adjust =
             |by: i64| AdjustQuota::new(path("acme"), vcpus.clone(), by.into(), None).expect("a change");
@@ -268,11 +269,11 @@ mod tests {
             (relocate("acme/ml/user-7", "acme/web/user-7"), 1),
             (relocate("acme/ml", "acme/web/ml"), 41),
             (relocate("acme/gone", "acme/web/gone"), 1),
-            (Command::DeleteScope(DeleteScope { path: path("acme"), recursive: true }), 43),
+            (Action::DeleteScope(DeleteScope { path: path("acme"), recursive: true }).into(), 43),
             // It fits what lies below already.
-            (Command::AdjustQuota(adjust(1)), 1),
-            (Command::AdjustQuota(adjust(-1)), 1 + 43 / LOOKED_AT),
-            (Command::Batch(Batch::new(to_and_fro).expect("a batch")), 42),
+            (Action::AdjustQuota(adjust(1)).into(), 1),
+            (Action::AdjustQuota(adjust(-1)).into(), 1 + 43 / LOOKED_AT),
+            (Action::Batch(Batch::new(to_and_fro).expect("a batch")).into(), 42),
         ] {
             assert_eq!(state.effort(&command, 1_000, &mut 1_000), effort, "{command:?}");
             assert_eq!(state.effort(&command, 20, &mut 1_000), effort.min(20), "{command:?}");

@@ -205,7 +205,7 @@ mod tests {
     use std::collections::BTreeSet;
 
     use super::*;
-    use crate::command::{Commit, CreateScope, Line, NewLimit, NewPolicy, Release, Reserve, SetQuota};
+    use crate::command::{Action, CreateScope, Line, NewLimit, NewPolicy, Reserve, SetQuota};
     use crate::hold::CLOSED_HOLDS_KEPT;
     use crate::outcome::{Grant, Granted};
     use crate::state::RowKey;
@@ -233,7 +233,7 @@ mod tests {
         let extra = 10;
         let mut heard = Heard::of(&state);
         for number in 0..(CAPACITY + extra) as u64 {
-            run(&mut state, id(NOW, number), Command::Commit(Commit::all(0)));
+            run(&mut state, id(NOW, number), Command::commit(0));
             if number % 1000 == 0 {
                 heard.listen(&mut state);
             }
@@ -241,14 +241,14 @@ mod tests {
         assert_eq!(state.decided_from(RequestId::default()).count(), CAPACITY);
         assert_eq!(state.revision(), (CAPACITY + extra) as u64);
         for number in 0..extra as u64 {
-            let refused = run(&mut state, id(NOW, number), Command::Commit(Commit::all(0)));
+            let refused = run(&mut state, id(NOW, number), Command::commit(0));
             let expired = Rejection::RequestIdExpired { oldest_accepted_ms: NOW + 1 };
             assert_eq!((refused.replayed, refused.verdict), (false, Err(Box::new(expired))));
         }
-        let first_kept = run(&mut state, id(NOW, extra as u64), Command::Commit(Commit::all(0)));
+        let first_kept = run(&mut state, id(NOW, extra as u64), Command::commit(0));
         assert!(first_kept.replayed);
         // Never seen, but below what was forgotten: it cannot be told from a forgotten one.
-        let older = run(&mut state, id(NOW - 1, 0), Command::Commit(Commit::all(0)));
+        let older = run(&mut state, id(NOW - 1, 0), Command::commit(0));
         assert!(older.verdict.is_err());
         assert_eq!(state.revision(), (CAPACITY + extra) as u64);
         heard.check(&mut state);
@@ -266,7 +266,7 @@ mod tests {
         let resource = Name::parse("memory_gb").expect("a name");
         let kind = Name::parse("team").expect("a name");
         let create = CreateScope::new(scope.clone(), Some(kind), Default::default(), None, None);
-        next(&mut state, Command::CreateScope(create.expect("a scope")));
+        next(&mut state, Action::CreateScope(create.expect("a scope")).into());
         let quota = SetQuota {
             scope: scope.clone(),
             resource: resource.clone(),
@@ -275,9 +275,9 @@ mod tests {
             effective_at: None,
             if_version: None,
         };
-        next(&mut state, Command::SetQuota(Box::new(quota)));
+        next(&mut state, Action::SetQuota(Box::new(quota)).into());
         let line = Line { scope, resource, amount: 1.into(), minimum: None, if_sequence: None };
-        let reserve = Command::Reserve(Reserve::new(vec![line]).expect("a reservation"));
+        let reserve = Command::from(Action::Reserve(Reserve::new(vec![line]).expect("a reservation")));
         let extra = 10;
         let mut holds = Vec::new();
         for _ in 0..CLOSED_HOLDS_KEPT + extra {
@@ -289,7 +289,7 @@ mod tests {
         // Released from the newest on: what counts is when a hold was closed, not when it was made.
         let mut heard = Heard::of(&state);
         for hold in holds.iter().rev() {
-            next(&mut state, Command::Release(Release::all(*hold)));
+            next(&mut state, Command::release(*hold));
             if hold % 1000 == 0 {
                 heard.listen(&mut state);
             }
@@ -299,7 +299,7 @@ mod tests {
             assert_eq!(state.closing(*hold).is_some(), position >= extra, "hold {hold}");
         }
         let newest = *holds.last().expect("holds were made");
-        let forgotten = next(&mut state, Command::Release(Release::all(newest))).verdict;
+        let forgotten = next(&mut state, Command::release(newest)).verdict;
         assert_eq!(forgotten, Err(Box::new(Rejection::UnknownHold(newest))));
         heard.check(&mut state);
     }

@@ -23,7 +23,8 @@ fn name(text: &str) -> Name {
 }
 
 fn scope(at: &str) -> Command {
-    Command::CreateScope(CreateScope::new(path(at), None, Default::default(), None, None).expect("a scope"))
+    Action::CreateScope(CreateScope::new(path(at), None, Default::default(), None, None).expect("a scope"))
+        .into()
 }
 
 fn quota(at: &str, resource: &str, period: Option<Every>) -> Command {
@@ -32,7 +33,7 @@ fn quota(at: &str, resource: &str, period: Option<Every>) -> Command {
         timing: Timing { period, ..Timing::NONE },
         ..Default::default()
     };
-    Command::SetQuota(Box::new(SetQuota {
+    Action::SetQuota(Box::new(SetQuota {
         scope: path(at),
         resource: name(resource),
         policy,
@@ -40,20 +41,23 @@ fn quota(at: &str, resource: &str, period: Option<Every>) -> Command {
         effective_at: None,
         if_version: None,
     }))
+    .into()
 }
 
 fn price(at: Option<&str>) -> Command {
-    Command::SetPrice(
+    Action::SetPrice(
         SetPrice::new(name("vcpus"), at.map(path), None, Some(1.into()), true, None).expect("a price").into(),
     )
+    .into()
 }
 
 fn reserve(at: &str) -> Command {
     let line =
         Line { scope: path(at), resource: name("vcpus"), amount: 1.into(), minimum: None, if_sequence: None };
-    Command::Reserve(
+    Action::Reserve(
         Reserve::with(vec![line], Mode::Strict, false, Some(60_000), None).expect("a reservation"),
     )
+    .into()
 }
 
 /// The visits of each command of a tenant's life beside so many scopes with a hold and a price each.
@@ -67,7 +71,7 @@ fn visits(unrelated: usize, is_indexed: bool) -> Vec<usize> {
         apply(&mut state, 1, &[request]).outcomes.remove(0).verdict.expect("it is granted");
         VISITS.get()
     };
-    let upgrade = Command::UpgradeCluster(UpgradeCluster::to(NEWEST).expect("a version"));
+    let upgrade = Action::UpgradeCluster(UpgradeCluster::to(NEWEST).expect("a version")).into();
     let others = (0..unrelated)
         .map(|n| format!("other/{n}"))
         .flat_map(|at| [scope(&at), price(Some(&at)), reserve(&at)]);
@@ -87,16 +91,18 @@ fn visits(unrelated: usize, is_indexed: bool) -> Vec<usize> {
         reserve("t/a"),
         quota("t", "cost_usd", Some(Every::Day)),
         price(Some("t/b")),
-        Command::SetPrice(
+        Action::SetPrice(
             SetPrice::new(name("api_calls"), None, None, Some(0.into()), false, None)
                 .expect("a price")
                 .into(),
-        ),
-        Command::MoveScope(MoveScope::new(path("t/a"), path("t/b/a"), false).expect("a move")),
-        Command::CreateBooking(
+        )
+        .into(),
+        Action::MoveScope(MoveScope::new(path("t/a"), path("t/b/a"), false).expect("a move")).into(),
+        Action::CreateBooking(
             CreateBooking::new(vec![line], None, 60_000, "", None, None).expect("a booking").into(),
-        ),
-        Command::DeleteScope(DeleteScope { path: path("t/c"), recursive: false }),
+        )
+        .into(),
+        Action::DeleteScope(DeleteScope { path: path("t/c"), recursive: false }).into(),
     ];
     life.map(run).into()
 }

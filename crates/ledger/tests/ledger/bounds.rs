@@ -96,7 +96,7 @@ fn after_an_outage_only_the_last_32_periods_are_settled_and_run_dry() {
     ledger.now += (hours * 60 + 30) * MINUTE_MS;
     let (mut settled, mut dry, mut charged) = (Vec::new(), Vec::new(), Decimal::ZERO);
     for event in apply(&mut ledger.state, ledger.now, &[]).events {
-        match event.body.plain() {
+        match &event.body {
             Body::Accrued { through, .. } => settled.push(minutes(*through)),
             Body::BudgetExhausted { at, .. } => dry.push(minutes(*at)),
             other => panic!("{other:?}"),
@@ -205,7 +205,7 @@ fn a_commit_whose_cost_rose_cannot_run_up_a_debt_of_tokens_that_is_uncountable()
     // In one batch, so that time does not settle the hold at its new price first.
     let parts =
         [format!("price api_calls {HUGE}"), format!("commit {hold}")].map(|line| ledger.command(&line));
-    let batch = Command::Batch(command::Batch::new(parts.into()).unwrap());
+    let batch = command::Action::Batch(command::Batch::new(parts.into()).unwrap()).into();
     let refusal = *ledger.decide(vec![batch]).remove(0).verdict.unwrap_err();
     assert_matches!(refusal, Rejection::PartFailed { index: 1, rejection, .. } if matches!(*rejection, Rejection::Uncountable(_)));
     ledger.grant(&format!("release {hold}"));

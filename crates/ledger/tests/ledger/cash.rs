@@ -136,7 +136,13 @@ impl Run {
                     self.cash += Decimal::from(if is_money { amount } else { 0 });
                 }
             }
-            9 if self.ledger.ask(&format!("discount {CUSTOMER} cost_usd {name} {units}")).verdict.is_ok() => {
+            9 if self.ledger.state.version() >= 16
+                && self
+                    .ledger
+                    .ask(&format!("discount {CUSTOMER} cost_usd {name} {units}"))
+                    .verdict
+                    .is_ok() =>
+            {
                 self.cash += Decimal::from(units);
             }
             10 => {

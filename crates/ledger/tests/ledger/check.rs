@@ -3,7 +3,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_ledger::access::{Identity, SYSTEM};
-use quorate_ledger::command::PlanWithGrants;
+use quorate_ledger::command::{Action, MAX_BATCH};
 use quorate_ledger::query::{export, supplement};
 use quorate_ledger::state::{Row, RowKey};
 use quorate_ledger::tree::{Clock, ClockKind};
@@ -36,7 +36,7 @@ impl Replica {
     ) -> Result<()> {
         for event in events {
             check_spend(&self.by_events, event);
-            if let Body::Refunded { .. } = event.body.plain() {
+            if let Body::Refunded { .. } = &event.body {
                 self.refunded.extend(event.touched.iter().map(|touched| touched.resource));
             }
             self.by_events.evolve(event);
@@ -71,7 +71,7 @@ impl Replica {
 
 /// A spend without a hold, a refund or an accrual changes `used` by its lines and their cost, at every level.
 fn check_spend(before: &State, event: &Event) {
-    let (lines, sign) = match event.body.plain() {
+    let (lines, sign) = match &event.body {
         Body::Consumed(spend) if spend.hold.is_none() => (&spend.lines[..], Decimal::ONE),
         Body::Refunded { spend, .. } => (&spend.lines[..], Decimal::NEGATIVE_ONE),
         Body::Accrued { .. } => (&[][..], Decimal::ONE),
@@ -79,10 +79,8 @@ fn check_spend(before: &State, event: &Event) {
     };
     let mut changes: Vec<_> =
         lines.iter().map(|line| (line.scope, line.resource, sign * line.used.number())).collect();
-    if let Body::Annotated(annotated) = &event.body {
-        let charges = annotated.cost.iter().flat_map(|cost| &cost.charges);
-        changes.extend(charges.map(|charge| (charge.key.scope, charge.key.budget, charge.amount)));
-    }
+    let charges = event.details.cost.iter().flat_map(|cost| &cost.charges);
+    changes.extend(charges.map(|charge| (charge.key.scope, charge.key.budget, charge.amount)));
     let mut expected: BTreeMap<(ScopeId, ResourceId), Decimal> = BTreeMap::new();
     for (scope, resource, change) in changes {
         before.path_up(scope).for_each(|scope| *expected.entry((scope.id, resource)).or_default() += change);
@@ -189,18 +187,15 @@ fn check_clocks(state: &State) {
 pub fn check_export(state: &mut State, time: LogTime, request: impl Fn(Command) -> Request) -> Result<()> {
     let exported = export(state, None);
     // A plan does not do more than this at once.
-    let Ok(plan) = exported.clone().checked() else {
+    let Ok(mut plan) = exported.clone().checked(MAX_BATCH) else {
         return Ok(());
     };
-    let oversubscribed = plan
+    plan.oversubscribed = plan
         .scopes
         .iter()
         .flat_map(|scope| supplement(state, state.scope_at(&scope.path).unwrap(), time).oversubscribed)
         .collect();
-    let supplement = command::Supplement { oversubscribed, ..Default::default() };
-    let request = request(
-        PlanWithGrants::with_supplement(Command::ApplyPlan(plan), vec![], vec![], supplement).unwrap(),
-    );
+    let request = request(Action::ApplyPlan(plan.into()).into());
     let actor = Identity::named(if state.has_auth() { SYSTEM } else { "" }).sign("");
     let itself = preview(state, time, &Request { actor, ..request.clone() });
     match itself.events.as_slice() {
@@ -209,7 +204,7 @@ pub fn check_export(state: &mut State, time: LogTime, request: impl Fn(Command) 
     }
     let mut other = State::default();
     if let Ok(upgrade) = command::UpgradeCluster::to(state.version()) {
-        let (id, command) = (RequestId::made_at(time, u128::MAX), Command::UpgradeCluster(upgrade));
+        let (id, command) = (RequestId::made_at(time, u128::MAX), Action::UpgradeCluster(upgrade).into());
         apply(&mut other, time, &[Request { id, command, ..request.clone() }]);
     }
     let applied = apply(&mut other, time, &[request]);

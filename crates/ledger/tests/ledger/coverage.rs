@@ -8,7 +8,7 @@
 use std::collections::BTreeSet;
 
 use quorate_ledger::automation::{AlertKind, Source};
-use quorate_ledger::command::{AutomationChange, Mode};
+use quorate_ledger::command::{Action, AutomationChange, HoldRef, Mode, Settlement};
 use quorate_ledger::event::{AutomationEvent, CreditChange, OverrunReason, QueueChange, Reserved, WaitEnd};
 use quorate_ledger::pool::{BookingEnd, Earmark, NoticeCause};
 use quorate_ledger::tree::{ChildPolicy, ClockKind, Enforcement, IncreaseState, OnReduce, Planned, Rule};
@@ -50,14 +50,14 @@ macro_rules! kinds {
 }
 
 kinds! {
-    Command: CreateScope UpdateScope PatchScope MoveScope DeleteScope RegisterResource UpdateResource DeleteResource SetQuota AdjustQuota DeleteQuota
-        LockQuota UnlockQuota OverrideQuota CancelSchedule TransferQuota PutTemplate ApplyTemplate ApplyPlan
-        ApplyAndPrune DeleteIdleScope AskIncrease ApproveIncrease DenyIncrease WithdrawIncrease
-        Reserve Commit Release Renew Resize CompactEvents UpgradeCluster Batch
-        UpdateClusterSettings RecordOperation ClaimKey ByHoldKey Keyed
-        Consume Refund CommitAndClose ResetQuota CountDenials SetPrice CreateBooking CancelBooking ReserveBooked Forced
-        Access ApplyWithGrants Automation CommitActual AddCredit AddDiscount VoidCredit ReserveShared ExtendBooking
-        StartCost Conditional ReportLease AmendCredit EnableInvoices DisableInvoices CloseInvoices UpdateHold Reclaim;
+    Action: Reserve Settle Consume Refund Batch ApplyPlan ClaimKey CreateScope UpdateScope MoveScope DeleteScope
+        DeleteIdleScope RegisterResource UpdateResource DeleteResource SetQuota AdjustQuota DeleteQuota LockQuota
+        UnlockQuota OverrideQuota CancelSchedule TransferQuota ResetQuota AskIncrease ApproveIncrease DenyIncrease
+        WithdrawIncrease PutTemplate ApplyTemplate AddCredit AddDiscount VoidCredit AmendCredit EnableInvoices
+        DisableInvoices CloseInvoices CountDenials SetPrice CreateBooking CancelBooking ExtendBooking Reclaim
+        CompactEvents UpgradeCluster UpdateClusterSettings RecordOperation Access Automation;
+    Settlement: Commit Actual Release Renew Resize StartCost Update Report;
+    HoldRef: Id Key Name;
     Mode: Strict Partial Force;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
@@ -76,7 +76,7 @@ kinds! {
         QuotaTransferred TransferReturned TemplatePut TemplateApplied Reserved Committed Released Expired
         Renewed Resized TimeRefused Rejected Unchanged EventsCompacted ClusterUpgraded EpochStarted
         ClusterSettingsUpdated Consumed Refunded QuotaReset DenialsCounted PriceSet Accrued BudgetExhausted
-        BookingCreated BookingEnded AccessChanged Automation Annotated OperationRecorded Itemized Credit PriceListed
+        BookingCreated BookingEnded AccessChanged Automation OperationRecorded Credit PriceListed
         Queue QueueScanned BookingExtended CostStarted LeaseReported Invoice Increase;
     IncreaseState: Open Approved Denied Withdrawn Lapsed Ended;
     QueueChange: Queued Earmarked Dequeued Preempted Overdue Withdrawn Prioritized Acknowledged;
@@ -107,6 +107,31 @@ const ACCESS_CHANGES: [&str; 8] = [
     "DeleteRole",
 ];
 
+/// Whether a command or an event has something.
+type Has<T> = (&'static str, fn(&T) -> bool);
+
+/// The fields that change what an action does.
+const MODIFIERS: [Has<Command>; 9] = [
+    ("key", |command| command.key.is_some()),
+    ("if_unchanged", |command| command.if_unchanged.is_some()),
+    ("force", |command| command.force),
+    ("booking", |command| matches!(&command.action, Action::Reserve(reserve) if reserve.booking.is_some())),
+    ("wait", |command| matches!(&command.action, Action::Reserve(reserve) if reserve.wait_ms.is_some())),
+    (
+        "close",
+        |command| matches!(&command.action, Action::Settle(_, Settlement::Commit(commit)) if commit.close),
+    ),
+    ("patch", |command| matches!(&command.action, Action::UpdateScope(update) if update.patch.is_some())),
+    ("prune", |command| matches!(&command.action, Action::ApplyPlan(plan) if plan.prune)),
+    ("grants", |command| matches!(&command.action, Action::ApplyPlan(plan) if !plan.grants.is_empty())),
+];
+
+const DETAILS: [Has<Event>; 3] = [
+    ("cost", |event| event.details.cost.is_some()),
+    ("hold terms", |event| event.details.has_hold_terms()),
+    ("itemization", |event| event.details.is_itemized()),
+];
+
 /// Which kinds occurred.
 #[derive(Debug, Default, Clone, PartialEq, Eq)]
 pub struct Seen(BTreeSet<(&'static str, &'static str)>);
@@ -126,17 +151,20 @@ impl Seen {
                 Err(rejection) => self.rejection(rejection),
             }
         }
-        applied.events.iter().for_each(|event| self.event(&event.body));
+        applied.events.iter().for_each(|event| self.event(event));
     }
 
     fn command(&mut self, command: &Command) {
-        self.note(command);
-        match command {
-            Command::Reserve(reserve) => self.note(&reserve.mode),
-            Command::Automation(change) => self.note(&**change),
-            Command::Keyed(keyed) => self.command(keyed.command()),
-            Command::Forced(forced) => self.command(forced.command()),
-            Command::Batch(batch) => batch.commands().iter().for_each(|command| self.command(command)),
+        self.note(&command.action);
+        self.0.extend(MODIFIERS.iter().filter(|(_, has)| has(command)).map(|(name, _)| ("Modifier", *name)));
+        match &command.action {
+            Action::Reserve(reserve) => self.note(&reserve.mode),
+            Action::Settle(hold, settlement) => {
+                self.note(hold);
+                self.note(settlement);
+            }
+            Action::Automation(change) => self.note(&**change),
+            Action::Batch(batch) => batch.commands().iter().for_each(|command| self.command(command)),
             _ => {}
         }
     }
@@ -150,9 +178,10 @@ impl Seen {
         }
     }
 
-    fn event(&mut self, body: &Body) {
-        self.note(body);
-        match body {
+    fn event(&mut self, event: &Event) {
+        self.note(&event.body);
+        self.0.extend(DETAILS.iter().filter(|(_, has)| has(event)).map(|(name, _)| ("Details", *name)));
+        match &event.body {
             Body::ScopeCreated { rules: Some(rules), .. } | Body::ScopeUpdated { rules: Some(rules), .. } => {
                 self.note(&rules.child_policy);
             }
@@ -163,8 +192,6 @@ impl Seen {
                 self.note(&policy.terms().on_reduce);
             }
             Body::QuotaScheduled { item, .. } => self.note(&item.plan),
-            Body::Annotated(annotated) => self.event(&annotated.body),
-            Body::Itemized(itemized) => self.event(&itemized.0),
             Body::Credit(credit) => self.note(&credit.change),
             Body::Increase(event) => self.note(&event.increase.state),
             Body::Queue(queue) => self.queue(&queue.change),
@@ -227,6 +254,8 @@ fn everything_there_is_occurs_in_a_script() {
     }
     let mut expected = everything();
     expected.0.extend(ACCESS_CHANGES.map(|name| ("AccessChange", name)));
+    expected.0.extend(MODIFIERS.map(|(name, _)| ("Modifier", name)));
+    expected.0.extend(DETAILS.map(|(name, _)| ("Details", name)));
     // The service says this in the place of another rule.
     expected.0.remove(&("Rule", "Hidden"));
     let missing = seen.lacks(&expected);
@@ -242,14 +271,14 @@ fn only_what_was_carried_out_has_occurred() {
     assert_eq!(
         occurred,
         [
+            "Action::CreateScope",
+            "Action::Reserve",
+            "Action::SetQuota",
             "Body::QuotaSet",
             "Body::Rejected",
             "Body::Reserved",
             "Body::ScopeCreated",
             "ChildPolicy::EachWithinParent",
-            "Command::CreateScope",
-            "Command::Reserve",
-            "Command::SetQuota",
             "Enforcement::Enforce",
             "Limit::Amount",
             "Mode::Force",

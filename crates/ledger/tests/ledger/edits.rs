@@ -3,6 +3,7 @@
 //! - Each difference between the policies before and after is named by the command, or by its answer and its preview.
 //! - Until a limit is set by hand, the limit and each field that no patch has named are those of the tier.
 
+use quorate_ledger::command::Action;
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate_ledger::value::version::NEWEST;
@@ -92,8 +93,8 @@ impl Ledger {
 
     fn template(&self, tier: &str, policy: &str) -> quorate_ledger::Command {
         let mut command = self.command(&format!("template {tier} cost_usd=0"));
-        let (quorate_ledger::Command::PutTemplate(template), quorate_ledger::Command::SetQuota(quota)) =
-            (&mut command, self.command(&format!("quota acme cost_usd {policy}")))
+        let (Action::PutTemplate(template), Action::SetQuota(quota)) =
+            (&mut command.action, self.command(&format!("quota acme cost_usd {policy}")).action)
         else {
             unreachable!()
         };

@@ -82,7 +82,7 @@
 //! finding PATH NAME QUOTA_PATH RESOURCE [detail=TEXT]     the leader's report; without a detail it ends
 //! advance CHANNEL REVISION
 //! batch, commands, end                                    all or nothing
-//! plan, commands (resource, template, scope, quota, apply_template, grant, rule), end
+//! plan|prune, commands (resource, template, scope, quota, apply_template, grant, rule, keep_unnamed), end
 //! ```
 //!
 //! A LIMIT is an amount, `unlimited` or `inherit`. A TERM is one of `soft= grace= burst= max_burst=
@@ -125,8 +125,6 @@
 //! ```
 //!
 //! A command in parentheses is not shown.
-//!
-//! Knows nothing of how the server computes fingerprints or encodes anything.
 
 mod arguments;
 #[path = "../requests/books.rs"]
@@ -238,7 +236,7 @@ scripts! {
     resize_changes_how_much_a_hold_takes: "resize",
     a_reservation_can_be_final_at_once: "allocate",
     what_is_committed_of_a_budget_is_spent: "budget_parts",
-    names_beyond_short_ascii_need_version_13: "names",
+    a_name_may_be_long_or_beyond_ascii: "names",
     tags_say_what_a_hold_is_for: "tags",
     a_partial_reservation_takes_what_fits: "partial_mode",
     force_goes_over_limits_and_says_so: "force",
@@ -303,7 +301,7 @@ scripts! {
     holds_without_an_end_run_a_budget_dry: "dry_budget",
     a_correction_frees_only_the_period_of_its_hold: "period_corrections",
     a_bucket_in_debt_is_short_by_its_debt_too: "rate_debt",
-    spends_periods_rates_prices_and_bookings_need_version_13: "time_needs_13",
+    a_scope_that_has_spent_is_deleted_from_version_13_on: "spent_scope_upgrade",
     authentication_is_turned_on_once: "auth_init",
     a_token_ends_by_rotation_revocation_or_expiry_in_log_order: "auth_keys",
     an_old_token_works_until_the_end_of_its_overlap: "auth_overlap",
@@ -352,7 +350,6 @@ scripts! {
     a_silence_delays_firing_and_not_resolving: "alert_silence",
     notifications_wait_until_each_channel_has_taken_them: "alert_outbox",
     rules_and_alerts_need_their_permissions: "auth_automation",
-    rules_autoscaling_and_alerts_need_version_13: "automation_needs_13",
     a_refund_or_correction_takes_back_what_was_paid: "lots",
     a_period_counts_what_happened_in_it: "period_edges",
     cuts_and_bookings_hold_unless_they_are_forced: "promises",
@@ -370,6 +367,7 @@ scripts! {
     one_rule_creates_a_team_and_its_user: "auto_create_nested",
     nesting_compares_only_like_periods: "period_nesting",
     credits_are_spent_once_after_the_allowance: "credits",
+    the_example_of_credits_and_debt_runs_as_described: "credit_example",
     holds_pin_credits_and_overage_is_debt: "credit_pins",
     credits_raise_the_hard_limit_alone: "credit_limits",
     only_preemptible_holds_borrow_what_is_guaranteed: "guarantees",
@@ -388,20 +386,20 @@ scripts! {
     jobs_of_different_resources_do_not_starve_each_other: "several_resources",
     an_estimate_counts_on_reclaim: "estimates",
     waiters_and_victims_of_version_14_go_on_after_the_upgrade: "sharing_upgrade",
+    the_example_of_a_shared_pool_runs_as_described: "pool_example",
     a_waiter_preempts_a_minimal_set_of_victims: "reclaim",
     locks_rates_budgets_and_bookings_are_checked_before_a_reclaim_and_at_the_grant: "reclaim_checks",
     a_victim_counts_until_it_is_released_or_its_notice_ends: "notices",
     a_waiter_needs_its_permissions_until_the_grant: "auth_queue",
-    guarantees_and_the_queue_need_version_14: "sharing_needs_14",
     a_refund_repays_the_payers_of_its_charge: "receipts",
-    spends_of_version_14_keep_their_rules: "receipts_need_15",
+    spends_of_version_14_keep_their_rules: "receipts_upgrade",
     prices_rollover_and_credits_outlast_an_end: "hold_prices",
     a_credit_is_extended_reduced_and_topped_up: "credit_changes",
     a_month_is_closed_with_a_statement: "statements",
     a_low_balance_alerts: "alert_balance",
     the_nearest_price_with_the_most_labels_wins: "prices_by_label",
     actual_use_and_credits_are_permissions_of_their_own: "auth_gateway",
-    actual_use_caps_credits_and_prices_by_label_need_version_14: "credits_need_14",
+    the_roles_and_expired_holds_of_version_13_keep_their_meaning: "credits_upgrade",
 }
 
 #[test]

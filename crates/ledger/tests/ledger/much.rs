@@ -1,5 +1,6 @@
 //! What a small request can lead to is bounded, too.
 
+use quorate_ledger::command::Action;
 use quorate_ledger::*;
 
 use super::print::BEGIN_MS;
@@ -19,7 +20,7 @@ fn branch(name: &str) -> Vec<Path> {
 
 fn create(path: Path) -> Command {
     let create = command::CreateScope::new(path, None, Labels::default(), None, None);
-    Command::CreateScope(create.expect("a scope"))
+    Action::CreateScope(create.expect("a scope")).into()
 }
 
 #[test]
@@ -36,7 +37,7 @@ fn a_batch_of_moves_that_would_touch_very_many_counters_is_refused() {
         let (scope, resource) = (path(&["t"]), resource.clone());
         let set =
             command::SetQuota { scope, resource, policy, fields: None, effective_at: None, if_version: None };
-        Command::SetQuota(Box::new(set))
+        Action::SetQuota(Box::new(set)).into()
     };
     let line = |resource: &Name| {
         let (scope, resource) = (here.clone(), resource.clone());
@@ -45,14 +46,14 @@ fn a_batch_of_moves_that_would_touch_very_many_counters_is_refused() {
     let lines = resources.iter().map(line).collect();
     let scopes = [path(&["t"])].into_iter().chain(one).chain(other).chain([here.clone()]).map(create);
     let mut commands: Vec<Command> = scopes.chain(resources.iter().map(unlimited)).collect();
-    commands.push(Command::Reserve(command::Reserve::new(lines).expect("a reservation")));
+    commands.push(Action::Reserve(command::Reserve::new(lines).expect("a reservation")).into());
     let to_and_fro = |count: usize| {
         let places = [(&here, &there), (&there, &here)].into_iter().cycle().take(count);
         let moves = places.map(|(from, to)| {
             let moved = command::MoveScope::new(from.clone(), to.clone(), false);
-            Command::MoveScope(moved.expect("a move"))
+            Action::MoveScope(moved.expect("a move")).into()
         });
-        Command::Batch(command::Batch::new(moves.collect()).expect("a batch"))
+        Action::Batch(command::Batch::new(moves.collect()).expect("a batch")).into()
     };
     let each = 2 * DEEP * resources.len();
     let most = 8_192 * 64 / each;
@@ -74,13 +75,15 @@ fn a_batch_that_would_scan_a_large_ledger_very_often_is_refused() {
     let name = Name::parse("seats").expect("a name");
     let resource = Resource::new(name.clone(), "seat", 0, ResourceKind::Capacity).expect("a resource");
     let come_and_go = |pairs: usize| {
-        let pair = [Command::RegisterResource(resource.clone()), Command::DeleteResource(name.clone())];
-        Command::Batch(
+        let pair: [Command; 2] =
+            [Action::RegisterResource(resource.clone()).into(), Action::DeleteResource(name.clone()).into()];
+        Action::Batch(
             command::Batch::new(pair.into_iter().cycle().take(2 * pairs).collect()).expect("a batch"),
         )
+        .into()
     };
     let scopes = (0..8_400).map(|number| create(path(&[&format!("t{number}")])));
-    let upgrade = Command::UpgradeCluster(command::UpgradeCluster::to(13).expect("a version"));
+    let upgrade = Action::UpgradeCluster(command::UpgradeCluster::to(13).expect("a version")).into();
     let commands = scopes.chain([upgrade, come_and_go(10), come_and_go(4_096)]);
     let requests: Vec<_> = (0..)
         .zip(commands)
@@ -106,9 +109,9 @@ fn a_template_cannot_step_over_the_bound_of_a_plan_from_version_13_on() {
     // A scope and the five quotas of its tier reach the bound, and the record of the tier is one more.
     let plain = (0..8_192 - 6).map(|number| scope(path(&[&format!("a{number}")]), None));
     let scopes = plain.chain([scope(path(&["z"]), Some("free"))]).collect();
-    let plan = command::Plan { resources: Vec::new(), templates: Vec::new(), scopes };
+    let plan = Box::new(command::Plan { scopes, ..Default::default() });
     let verdict = |before: Option<Command>| {
-        let commands = before.into_iter().chain([Command::ApplyPlan(plan.clone())]);
+        let commands = before.into_iter().chain([Action::ApplyPlan(plan.clone()).into()]);
         let requests: Vec<_> = (0..)
             .zip(commands)
             .map(|(number, command)| request(request_id(BEGIN_MS, number), "", command))
@@ -116,7 +119,8 @@ fn a_template_cannot_step_over_the_bound_of_a_plan_from_version_13_on() {
         apply(&mut State::default(), BEGIN_MS, &requests).outcomes.pop().expect("one for each").verdict
     };
     assert!(verdict(None).is_ok());
-    let refused = verdict(Some(Command::UpgradeCluster(command::UpgradeCluster::to(13).expect("a version"))));
+    let refused =
+        verdict(Some(Action::UpgradeCluster(command::UpgradeCluster::to(13).expect("a version")).into()));
     assert!(format!("{:?}", refused.err()).contains("more than 8192 changes"));
 }
 

@@ -3,7 +3,9 @@
 use std::sync::Arc;
 
 use quorate_codec::idempotency;
-use quorate_ledger::command::{NewLimit, NewPolicy, UnusedIds, UpgradeCluster};
+use quorate_ledger::command::{
+    Action, HoldRef, NewLimit, NewPolicy, Precondition, Settlement, UnusedIds, UpgradeCluster,
+};
 use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::pool::Scheduling;
 use quorate_ledger::tree::{ChildPolicy, Enforcement, OnReduce, PolicyField, Schema};
@@ -12,6 +14,7 @@ use quorate_ledger::value::{Setting, Settings};
 use quorate_ledger::*;
 
 use super::arguments::{Arguments, decimal, duration, name_of};
+use super::requests::can_be_forced;
 use super::{Result, parse_access, parse_automation, parse_time};
 
 /// An inner error is what a command refuses when it is made; an outer one, of [`Result`], is a
@@ -53,53 +56,48 @@ const TERMS: [(&str, PolicyField); 29] = [
 
 /// What a client would send.
 pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+    let action = match action(name, arguments, now)? {
+        Ok(action) => action,
+        Err(malformed) => return Ok(Err(malformed)),
+    };
+    let command = Command { force: arguments.has_word("force") && can_be_forced(&action), ..action.into() };
+    let Some(revision) = arguments.number("if_unchanged")? else { return Ok(Ok(command)) };
+    Ok(command.with_precondition(Precondition {
+        revision,
+        holds: Vec::from_iter(arguments.number("if_hold")?),
+        key: arguments.key("if_key").map(|key| idempotency::key("if_key", key)).transpose()?,
+        epoch_id: arguments.number("if_epoch")?,
+    }))
+}
+
+fn action(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Action>> {
     match name {
         "scope" | "update_scope" | "move_scope" | "delete_scope" | "resource" => tree(name, arguments),
-        "reserve" | "commit" | "release" | "renew" | "resize" | "start_cost" | "report" | "update" => {
-            let (revision, other) = (arguments.number("if_unchanged")?, arguments.number("if_hold")?);
-            let epoch_id = arguments.number("if_epoch")?;
-            Ok(with_cost(hold(name, arguments)?, arguments)?.and_then(|mut command| {
-                if let Some(revision) = revision {
-                    let key =
-                        arguments.key("if_key").map(|key| idempotency::key("if_key", key)).transpose()?;
-                    command = Command::Conditional(
-                        command::Conditional::new(command, revision, Vec::from_iter(other), key)?
-                            .in_epoch(epoch_id)
-                            .into(),
-                    );
-                }
-                if let Some((scope, name)) = arguments.key("hold_name").and_then(|text| text.split_once('@'))
-                {
-                    let scope = quorate_codec::command::path("hold_scope", scope)?;
-                    return Ok(Command::ByHoldKey(command::ByHoldKey::named(scope, name, command)?.into()));
-                }
-                let Some(key) = arguments.key("hold_key") else { return Ok(command) };
-                Ok(Command::ByHoldKey(Box::new(command::ByHoldKey::new(
-                    idempotency::key("hold_key", key)?,
-                    command,
-                )?)))
-            }))
+        "reserve" => with_cost(reserve(arguments)?, arguments),
+        "commit" | "release" | "renew" | "resize" | "start_cost" | "report" | "update" => {
+            let (hold, settlement) = (hold(arguments)?, settlement(name, arguments)?);
+            with_cost(settlement.and_then(|settlement| Ok(Action::Settle(hold?, settlement))), arguments)
         }
         "consume" | "refund" => with_cost(parse_time::spend(name, arguments, now)?, arguments),
         "markup" => parse_time::markup(arguments, now),
         "init_auth" | "api_key" | "rotate_key" | "revoke_key" | "grant" | "revoke" | "role"
-        | "delete_role" => Ok(Ok(Command::Access(Box::new(parse_access::change(name, arguments, now)?)))),
+        | "delete_role" => Ok(Ok(Action::Access(Box::new(parse_access::change(name, arguments, now)?)))),
         "rule" | "delete_rule" | "alert" | "delete_alert" | "silence" | "test_alert" | "advance"
-        | "finding" => Ok(parse_automation::change(name, arguments)?.map(Box::new).map(Command::Automation)),
+        | "finding" => Ok(parse_automation::change(name, arguments)?.map(Box::new).map(Action::Automation)),
         "price" => parse_time::price(arguments, now),
-        "ask" | "approve" | "deny" | "withdraw" => super::parse_increase::command(name, arguments, now),
+        "ask" | "approve" | "deny" | "withdraw" => super::parse_increase::action(name, arguments, now),
         "invoice" => super::parse_time::invoice(arguments),
         "credit" | "discount" | "void" | "extend" => parse_time::credit(name, arguments, now),
         "book" => parse_time::booking(arguments, now),
         "extend_booking" => {
             let end = arguments.time_in("end_in", now)?.unwrap_or(0);
-            Ok(command::ExtendBooking::new(arguments.word(0)?.parse()?, end).map(Command::ExtendBooking))
+            Ok(command::ExtendBooking::new(arguments.word(0)?.parse()?, end).map(Action::ExtendBooking))
         }
-        "reclaim" => Ok(Ok(Command::Reclaim(command::Reclaim {
+        "reclaim" => Ok(Ok(Action::Reclaim(command::Reclaim {
             scope: arguments.path(0)?,
             resource: arguments.name(1)?,
         }))),
-        "cancel_booking" => Ok(Ok(Command::CancelBooking(arguments.word(0)?.parse()?))),
+        "cancel_booking" => Ok(Ok(Action::CancelBooking(arguments.word(0)?.parse()?))),
         "settings" => {
             arguments.check_keys(&[
                 "request_capacity",
@@ -126,7 +124,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
                 (Setting::BackfillWindow, arguments.duration("backfill_window")?),
             ];
             let given = values.into_iter().filter_map(|(setting, value)| Some((setting, value?)));
-            Ok(Settings::new(given).map(Command::UpdateClusterSettings))
+            Ok(Settings::new(given).map(Action::UpdateClusterSettings))
         }
         "record" => {
             let kind = match arguments.word(0)? {
@@ -137,44 +135,33 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
             };
             let mut operation = command::AuditedOperation::new(kind, arguments.word(1)?.parse()?);
             operation.backup_revision = arguments.number("through")?.unwrap_or(0);
-            Ok(Ok(Command::RecordOperation(operation.into())))
+            Ok(Ok(Action::RecordOperation(operation.into())))
         }
-        "claim" => Ok(Ok(Command::ClaimKey(arguments.word(0)?.into()))),
-        "compact" => Ok(Ok(Command::CompactEvents(arguments.word(0)?.parse()?))),
+        "claim" => Ok(Ok(Action::ClaimKey(arguments.word(0)?.into()))),
+        "compact" => Ok(Ok(Action::CompactEvents(arguments.word(0)?.parse()?))),
         "update_resource" => {
             let update = command::UpdateResource::new(arguments.name(0)?, arguments.word(1)?.parse()?);
-            Ok(update.map(Command::UpdateResource))
+            Ok(update.map(Action::UpdateResource))
         }
-        "delete_resource" => Ok(Ok(Command::DeleteResource(arguments.name(0)?))),
-        "upgrade" => Ok(upgrade(arguments, now)?.map(Command::UpgradeCluster)),
-        "template" => Ok(template(arguments)?.map(Command::PutTemplate)),
+        "delete_resource" => Ok(Ok(Action::DeleteResource(arguments.name(0)?))),
+        "upgrade" => Ok(upgrade(arguments, now)?.map(Action::UpgradeCluster)),
+        "template" => Ok(template(arguments)?.map(Action::PutTemplate)),
         "apply_template" => {
             arguments.check_keys(&["if_template_version"])?;
             let (scope, template) = (arguments.path(0)?, arguments.name(1)?);
             let if_template_version = arguments.number("if_template_version")?;
-            Ok(forced(
-                Command::ApplyTemplate(command::ApplyTemplate { scope, template, if_template_version }),
-                arguments,
-            ))
+            Ok(Ok(Action::ApplyTemplate(command::ApplyTemplate { scope, template, if_template_version })))
         }
-        _ => Ok(quota(name, arguments, now)?.and_then(|command| forced(command, arguments))),
+        _ => quota(name, arguments, now),
     }
 }
 
-fn with_cost(command: Made<Command>, arguments: &Arguments) -> Result<Made<Command>> {
-    let Some(cost) = arguments.key("cost").map(decimal).transpose()? else { return Ok(command) };
-    Ok(command.and_then(|command| command.with_cost(cost)))
+fn with_cost(action: Made<Action>, arguments: &Arguments) -> Result<Made<Action>> {
+    let Some(cost) = arguments.key("cost").map(decimal).transpose()? else { return Ok(action) };
+    Ok(action.and_then(|action| action.with_cost(cost)))
 }
 
-/// With force, if the script says so.
-fn forced(command: Command, arguments: &Arguments) -> Made<Command> {
-    match arguments.has_word("force") {
-        true => command::Forced::new(command).map(Box::new).map(Command::Forced),
-        false => Ok(command),
-    }
-}
-
-fn tree(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
+fn tree(name: &str, arguments: &Arguments) -> Result<Made<Action>> {
     Ok(match name {
         "scope" => {
             let command::PlannedScope { path, kind, labels, schema, child_policy, .. } =
@@ -183,7 +170,7 @@ fn tree(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
                     Err(malformed) => return Ok(Err(malformed)),
                 };
             command::CreateScope::new(path, kind, labels.unwrap_or_default(), schema, child_policy)
-                .map(Command::CreateScope)
+                .map(Action::CreateScope)
         }
         "update_scope" => {
             let command::PlannedScope { path, labels, schema, child_policy, .. } = match scope(arguments)? {
@@ -193,25 +180,26 @@ fn tree(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
             let words = (1..).map_while(|position| arguments.word(position).ok());
             let removed: Vec<_> = words.filter_map(|word| Some(word.strip_suffix('-')?.to_owned())).collect();
             let labels = labels.or_else(|| (!removed.is_empty()).then(Labels::default));
-            command::UpdateScope::new(path, labels, schema, child_policy).and_then(|update| {
-                Ok(match arguments.has_word("patch") {
-                    true => Command::PatchScope(command::PatchScope::new(update, removed)?.into()),
-                    false => Command::UpdateScope(update),
-                })
-            })
+            command::UpdateScope::new(path, labels, schema, child_policy)
+                .and_then(
+                    |update| {
+                        if arguments.has_word("patch") { update.into_patch(removed) } else { Ok(update) }
+                    },
+                )
+                .map(Action::UpdateScope)
         }
         "move_scope" => {
             arguments.check_keys(&[])?;
             let force = arguments.has_word("force");
-            command::MoveScope::new(arguments.path(0)?, arguments.path(1)?, force).map(Command::MoveScope)
+            command::MoveScope::new(arguments.path(0)?, arguments.path(1)?, force).map(Action::MoveScope)
         }
-        "delete_scope" if arguments.has_word("if_idle") => Ok(Command::DeleteIdleScope(arguments.path(0)?)),
+        "delete_scope" if arguments.has_word("if_idle") => Ok(Action::DeleteIdleScope(arguments.path(0)?)),
         "delete_scope" => {
             arguments.check_keys(&[])?;
             let recursive = arguments.has_word("recursive");
-            Ok(Command::DeleteScope(command::DeleteScope { path: arguments.path(0)?, recursive }))
+            Ok(Action::DeleteScope(command::DeleteScope { path: arguments.path(0)?, recursive }))
         }
-        _ => resource(arguments)?.map(Command::RegisterResource),
+        _ => resource(arguments)?.map(Action::RegisterResource),
     })
 }
 
@@ -337,7 +325,7 @@ fn terms(arguments: &Arguments) -> Result<NewPolicy> {
     })
 }
 
-fn quota(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+fn quota(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Action>> {
     let if_version = arguments.number("if_version")?;
     let reason = arguments.key("reason").unwrap_or("");
     let known: Vec<&str> = match name {
@@ -365,7 +353,7 @@ fn quota(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command
             };
             let effective_at = arguments.time_in("effective_in", now)?;
             policy.map(|policy| {
-                Command::SetQuota(Box::new(command::SetQuota {
+                Action::SetQuota(Box::new(command::SetQuota {
                     scope,
                     resource,
                     policy,
@@ -376,21 +364,21 @@ fn quota(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command
             })
         }
         "adjust" => command::AdjustQuota::new(scope, resource, decimal(arguments.word(2)?)?, if_version)
-            .map(Command::AdjustQuota),
-        "delete_quota" => Ok(Command::DeleteQuota(command::DeleteQuota { scope, resource, if_version })),
-        "reset" => Ok(Command::ResetQuota(command::ResetQuota { scope, resource, if_version })),
-        "lock" => command::LockQuota::new(scope, resource, reason, if_version).map(Command::LockQuota),
-        "unlock" => Ok(Command::UnlockQuota(command::UnlockQuota { scope, resource, if_version })),
+            .map(Action::AdjustQuota),
+        "delete_quota" => Ok(Action::DeleteQuota(command::DeleteQuota { scope, resource, if_version })),
+        "reset" => Ok(Action::ResetQuota(command::ResetQuota { scope, resource, if_version })),
+        "lock" => command::LockQuota::new(scope, resource, reason, if_version).map(Action::LockQuota),
+        "unlock" => Ok(Action::UnlockQuota(command::UnlockQuota { scope, resource, if_version })),
         "override" => {
             let start = arguments.time_in("start_in", now)?;
             let end = arguments.time_in("end_in", now)?.ok_or("end_in= is missing")?;
             limit("limit.amount", arguments.word(2)?)?.and_then(|limit| {
                 command::OverrideQuota::new(scope, resource, limit, start, end, reason, if_version)
                     .map(Box::new)
-                    .map(Command::OverrideQuota)
+                    .map(Action::OverrideQuota)
             })
         }
-        "cancel" => Ok(Command::CancelSchedule(command::CancelSchedule {
+        "cancel" => Ok(Action::CancelSchedule(command::CancelSchedule {
             scope,
             resource,
             id: arguments.word(2)?.parse()?,
@@ -417,7 +405,7 @@ fn patch(arguments: &Arguments) -> Result<(Made<NewPolicy>, Option<Vec<PolicyFie
     Ok((policy, Some(fields)))
 }
 
-fn transfer(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+fn transfer(arguments: &Arguments, now: LogTime) -> Result<Made<Action>> {
     Ok(command::TransferQuota::new(
         arguments.name(0)?,
         arguments.path(1)?,
@@ -428,48 +416,49 @@ fn transfer(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
         arguments.number("if_to_version")?,
     )
     .map(Box::new)
-    .map(Command::TransferQuota))
+    .map(Action::TransferQuota))
 }
 
-fn hold(name: &str, arguments: &Arguments) -> Result<Made<Command>> {
-    if name == "reserve" {
-        return reserve(arguments);
+fn hold(arguments: &Arguments) -> Result<Made<HoldRef>> {
+    if let Some((scope, name)) = arguments.key("hold_name").and_then(|text| text.split_once('@')) {
+        return Ok(HoldRef::named(Path::parse(scope)?, name));
     }
+    Ok(match arguments.key("hold_key") {
+        Some(key) => idempotency::key("hold_key", key).map(HoldRef::Key),
+        None => Ok(HoldRef::Id(arguments.word(0)?.parse()?)),
+    })
+}
+
+fn settlement(name: &str, arguments: &Arguments) -> Result<Made<Settlement>> {
     if name == "update" {
-        let change = match (arguments.key("priority"), arguments.duration("for")?) {
+        return Ok(Settlement::update(match (arguments.key("priority"), arguments.duration("for")?) {
             (Some(priority), _) => command::HoldChange::Priority(priority.parse()?),
             (_, Some(run_ms)) => command::HoldChange::RunTime(run_ms),
             _ => command::HoldChange::Acknowledge,
-        };
-        return Ok(command::UpdateHold::new(arguments.word(0)?.parse()?, change).map(Command::UpdateHold));
+        }));
     }
+    let close = arguments.has_word("close");
     if name == "report" {
         arguments.check_keys(&["used", "top_up", "ttl"])?;
         let amount = |key| arguments.key(key).unwrap_or("0").parse();
-        let (hold, ttl, close) =
-            (arguments.word(0)?.parse()?, arguments.duration("ttl")?, arguments.has_word("close"));
-        let report = command::ReportLease::new(hold, amount("used")?, amount("top_up")?, ttl, close);
-        return Ok(report.map(Box::new).map(Command::ReportLease));
+        let report =
+            command::ReportLease::new(amount("used")?, amount("top_up")?, arguments.duration("ttl")?, close);
+        return Ok(report.map(Box::new).map(Settlement::Report));
     }
     arguments.check_keys(if arguments.has_word("actual") { &["@", "label."] } else { &["@"] })?;
-    let hold: HoldId = arguments.word(0)?.parse()?;
     let lines = arguments.hold_amounts()?;
     Ok(match name {
         "commit" if arguments.has_word("actual") => {
-            command::CommitActual::new(hold, lines, Labels::new("labels", arguments.labels())?).map(
-                |mut actual| {
-                    actual.is_estimate = arguments.has_word("estimated");
-                    Command::CommitActual(actual.into())
-                },
-            )
+            command::CommitActual::new(lines, Labels::new("labels", arguments.labels())?).map(|mut actual| {
+                actual.is_estimate = arguments.has_word("estimated");
+                Settlement::Actual(actual.into())
+            })
         }
-        "commit" => command::Commit::new(hold, lines, !arguments.has_word("keep"))
-            .map(if arguments.has_word("close") { Command::CommitAndClose } else { Command::Commit })
-            .and_then(|command| forced(command, arguments)),
-        "release" => command::Release::new(hold, lines).map(Command::Release),
-        "resize" => command::Resize::new(hold, lines).map(Command::Resize),
-        "start_cost" => Ok(Command::StartCost(hold)),
-        _ => command::Renew::new(hold, duration(arguments.word(1)?)?).map(Command::Renew),
+        "commit" => command::Commit::new(lines, !arguments.has_word("keep"), close).map(Settlement::Commit),
+        "release" => Settlement::release(lines),
+        "resize" => Settlement::resize(lines),
+        "start_cost" => Ok(Settlement::StartCost),
+        _ => Settlement::renew(duration(arguments.word(1)?)?),
     })
 }
 
@@ -478,7 +467,7 @@ pub fn tags(arguments: &Arguments) -> Made<Tags> {
     Tags::new(job, consumer, Labels::new("labels", arguments.labels())?)
 }
 
-fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
+fn reserve(arguments: &Arguments) -> Result<Made<Action>> {
     arguments.check_keys(&[
         "@",
         "label.",
@@ -522,7 +511,6 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
         preemptible: arguments.has_word("preemptible"),
         confirm_release: arguments.has_word("confirm_release"),
     };
-    let is_shared = wait_ms.is_some() || scheduling != Scheduling::default();
     let reserve =
         command::Reserve::with(lines, mode, arguments.has_word("commit"), ttl, Some(Arc::new(tags)));
     let flags = HoldFlags {
@@ -530,17 +518,10 @@ fn reserve(arguments: &Arguments) -> Result<Made<Command>> {
         defer_cost: arguments.has_word("defer_cost"),
         lease: false,
     };
-    Ok(reserve.and_then(|reserve| reserve.with_flags(flags).with_job(job)).and_then(
-        |reserve| match booking {
-            _ if is_shared => command::ReserveShared::new(reserve, scheduling, wait_ms)
-                .and_then(|shared| booking.into_iter().try_fold(shared, command::ReserveShared::drawing_on))
-                .map(Box::new)
-                .map(Command::ReserveShared),
-            Some(booking) => {
-                Ok(Command::ReserveBooked(Box::new(command::ReserveBooked { reserve, booking })))
-            }
-            None if arguments.has_word("lease") => reserve.into_lease().map(Command::Reserve),
-            None => Ok(Command::Reserve(reserve)),
-        },
-    ))
+    Ok(reserve.and_then(|reserve| {
+        let reserve = reserve.with_flags(flags).with_job(job)?.with_scheduling(scheduling, wait_ms)?;
+        let reserve = booking.into_iter().try_fold(reserve, command::Reserve::drawing_on)?;
+        let is_lease = arguments.has_word("lease") && !reserve.is_scheduled();
+        Ok(Action::Reserve(if is_lease { reserve.into_lease()? } else { reserve }))
+    }))
 }

@@ -1,16 +1,16 @@
 //! The commands of scripts on requests for more quota.
 
-use quorate_ledger::command::{ApproveIncrease, AskIncrease, DenyIncrease, RaiseEnd};
+use quorate_ledger::LogTime;
+use quorate_ledger::command::{Action, ApproveIncrease, AskIncrease, DenyIncrease, RaiseEnd};
 use quorate_ledger::tree::{AutoApprove, CapSelector, IncreaseTarget};
 use quorate_ledger::value::Every;
-use quorate_ledger::{Command, LogTime};
 use rust_decimal::Decimal;
 
 use super::Result;
 use super::arguments::{Arguments, decimal, duration};
 use super::parse::Made;
 
-pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+pub fn action(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Action>> {
     arguments.check_keys(&["until_in", "amount", "reason", "cap", "selector"])?;
     let (until, reason) = (arguments.time_in("until_in", now)?, arguments.key("reason"));
     if name == "ask" {
@@ -29,7 +29,7 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         };
         let ask =
             AskIncrease { scope, resource, target, amount, until, reason: reason.unwrap_or("launch").into() };
-        return Ok(ask.checked().map(Box::new).map(Command::AskIncrease));
+        return Ok(ask.checked().map(Box::new).map(Action::AskIncrease));
     }
     let (id, reason) = (arguments.word(0)?.parse()?, reason.unwrap_or(""));
     let amount = arguments.key("amount").map(decimal).transpose()?;
@@ -37,9 +37,9 @@ pub fn command(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<C
         "approve" => ApproveIncrease { id, amount, resource: None, until, reason: reason.into() }
             .checked()
             .map(Box::new)
-            .map(Command::ApproveIncrease),
-        "deny" => DenyIncrease::new(id, reason).map(Command::DenyIncrease),
-        _ => Ok(Command::WithdrawIncrease(id)),
+            .map(Action::ApproveIncrease),
+        "deny" => DenyIncrease::new(id, reason).map(Action::DenyIncrease),
+        _ => Ok(Action::WithdrawIncrease(id)),
     })
 }
 

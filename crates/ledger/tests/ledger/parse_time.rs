@@ -1,5 +1,6 @@
 //! What scripts say of periods, rates, caps, spends, credits, prices and bookings.
 
+use quorate_ledger::command::Action;
 use quorate_ledger::tree::{Cap, CapSelector, LabelCap, Pacing, Rate, Sharing, Timing};
 use quorate_ledger::value::{Anchor, Every, Month, Zone};
 use quorate_ledger::*;
@@ -72,7 +73,7 @@ pub fn pacing(arguments: &Arguments) -> Result<Pacing<Decimal>> {
     })
 }
 
-pub fn credit(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+pub fn credit(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Action>> {
     arguments.check_keys(&["priority", "from_in", "until_in", "amount"])?;
     let credit = command::CreditName::new(arguments.path(0)?, arguments.name(1)?, arguments.word(2)?)?;
     let change = match arguments.key("amount") {
@@ -80,10 +81,10 @@ pub fn credit(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Co
         None => (name == "extend").then_some(command::Amendment::Extend(arguments.time_in("until_in", now)?)),
     };
     if let Some(change) = change {
-        return Ok(command::AmendCredit::new(credit, change).map(Box::new).map(Command::AmendCredit));
+        return Ok(command::AmendCredit::new(credit, change).map(Box::new).map(Action::AmendCredit));
     }
     if name == "void" {
-        return Ok(Ok(Command::VoidCredit(credit.into())));
+        return Ok(Ok(Action::VoidCredit(credit.into())));
     }
     let add = command::AddCredit {
         credit,
@@ -95,28 +96,28 @@ pub fn credit(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Co
     if name == "discount" {
         return Ok(add.into_discount());
     }
-    Ok(add.checked().map(Box::new).map(Command::AddCredit))
+    Ok(add.checked().map(Box::new).map(Action::AddCredit))
 }
 
-pub fn spend(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+pub fn spend(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Action>> {
     arguments.check_keys(&["@", "label.", "job", "consumer", "spent", "used", "charge"])?;
     let lines = arguments.hold_amounts()?;
     let spent_at = arguments.key("spent").map(|text| off(text, now)).transpose()?;
     let used_at = arguments.key("used").map(|text| off(text, now)).transpose()?;
     if let Some(id) = arguments.number("charge")? {
         return Ok(command::Refund::of_charge(command::NamedCharge { id, recorded: None }, lines)
-            .map(Command::Refund));
+            .map(Action::Refund));
     }
     Ok(tags(arguments).and_then(|tags| match name {
         "consume" => command::Consume::new(lines, tags, arguments.has_word("force")).map(|mut it| {
             (it.used_at, it.is_estimate) = (used_at, arguments.has_word("estimated"));
-            Command::Consume(it)
+            Action::Consume(it)
         }),
-        _ => command::Refund::new(lines, tags, spent_at).map(Command::Refund),
+        _ => command::Refund::new(lines, tags, spent_at).map(Action::Refund),
     }))
 }
 
-pub fn invoice(arguments: &Arguments) -> Result<Made<Command>> {
+pub fn invoice(arguments: &Arguments) -> Result<Made<Action>> {
     arguments.check_keys(&["tz", "month", "cursor"])?;
     let (scope, zone) = (arguments.path(1)?, arguments.key("tz").map(zone).transpose()?);
     let (through, cursor) = (
@@ -124,15 +125,15 @@ pub fn invoice(arguments: &Arguments) -> Result<Made<Command>> {
         arguments.key("cursor").unwrap_or("0").parse()?,
     );
     Ok(Ok(match arguments.word(0)? {
-        "enable" => Command::EnableInvoices(
+        "enable" => Action::EnableInvoices(
             command::EnableInvoices { scope, zone, each_child: arguments.has_word("each_child") }.into(),
         ),
-        "disable" => Command::DisableInvoices(scope),
-        _ => Command::CloseInvoices(command::CloseInvoices { scope: Some(scope), through, cursor }.into()),
+        "disable" => Action::DisableInvoices(scope),
+        _ => Action::CloseInvoices(command::CloseInvoices { scope: Some(scope), through, cursor }.into()),
     }))
 }
 
-pub fn price(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+pub fn price(arguments: &Arguments, now: LogTime) -> Result<Made<Action>> {
     arguments.check_keys(&["scope", "into", "at", "label."])?;
     let labels = Labels::new("labels", arguments.labels())?;
     let (amount, is_requirement) = match arguments.word(1)? {
@@ -152,21 +153,21 @@ pub fn price(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
     Ok(price.map(|mut price| {
         price.per_million = arguments.has_word("per_million");
         price.entry = (is_requirement || !labels.is_empty()).then_some(labels);
-        Command::SetPrice(price.into())
+        Action::SetPrice(price.into())
     }))
 }
 
-pub fn markup(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+pub fn markup(arguments: &Arguments, now: LogTime) -> Result<Made<Action>> {
     arguments.check_keys(&["scope", "at"])?;
     let markup = command::SetPrice::markup(
         arguments.key("scope").map(Path::parse).transpose()?,
         Some(arguments.word(0)?).filter(|word| *word != "inherit").map(decimal).transpose()?,
         arguments.key("at").map(|text| off(text, now)).transpose()?,
     );
-    Ok(markup.map(Box::new).map(Command::SetPrice))
+    Ok(markup.map(Box::new).map(Action::SetPrice))
 }
 
-pub fn booking(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
+pub fn booking(arguments: &Arguments, now: LogTime) -> Result<Made<Action>> {
     arguments.check_keys(&["@", "start_in", "end_in", "purpose", "lapse_after", "repeat", "count", "tz"])?;
     let repeat = match arguments.key("repeat") {
         None => None,
@@ -185,5 +186,5 @@ pub fn booking(arguments: &Arguments, now: LogTime) -> Result<Made<Command>> {
         arguments.duration("lapse_after")?,
         repeat,
     );
-    Ok(booking.map(Box::new).map(Command::CreateBooking))
+    Ok(booking.map(Box::new).map(Action::CreateBooking))
 }

@@ -2,6 +2,7 @@
 
 use quorate_ledger::query::what_if::Overlay;
 use quorate_ledger::query::what_if::Replay;
+use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::*;
 
 use super::driver::{Ledger, MINUTE_MS};
@@ -10,7 +11,7 @@ use super::requests::{request, request_id};
 #[test]
 fn a_rollout_orders_changes_of_periods() {
     let ledger = |[parent, child]: [&str; 2]| {
-        let mut ledger = Ledger::at(14);
+        let mut ledger = Ledger::at(NEWEST);
         ledger.grant("scope acme/u");
         ledger.grant(&format!("quota acme cost_usd {parent}"));
         ledger.grant(&format!("quota acme/u cost_usd {child}"));
@@ -21,7 +22,7 @@ fn a_rollout_orders_changes_of_periods() {
         (["100 period=day", "500 period=month"], ["300 period=day", "200 period=day"]),
         (["100 period=day", "50 period=day"], ["3000 period=month", "1500 period=month"]),
     ] {
-        let plan = Command::ApplyPlan(query::export(&ledger(after).state, None));
+        let plan = query::export(&ledger(after).state, None);
         let Ledger { state, now, actor, .. } = ledger(before);
         assert_eq!(
             query::rollout::parts(state, now, actor, plan, 1).map(|parts| parts.len()),
@@ -36,7 +37,7 @@ fn a_what_if_without_changes_replays_credits_and_late_actual_use() {
     let mut ledger = Ledger::at(14);
     ledger.grant("template prepaid cost_usd=0 api_calls=100");
     ledger.grant("rule acme all prepaid path=* auto_create=2");
-    let overlay = Overlay::new(&ledger.state, &Command::ApplyPlan(Default::default())).unwrap();
+    let overlay = Overlay::new(&ledger.state, &Default::default()).unwrap();
     let (mut replay, mut last) = (Replay::new(&ledger.state, overlay), 0);
     for (line, is_granted) in [
         ("price api_calls 2 label.model=large", true),

@@ -1,9 +1,10 @@
 //! Rollouts, exports, what-ifs and the hold index where they meet guarantees and waiters.
 
-use quorate_ledger::command::ApplyAndPrune;
+use quorate_ledger::command::{Action, Plan};
 use quorate_ledger::query::what_if::Overlay;
 use quorate_ledger::query::what_if::Replay;
 use quorate_ledger::query::what_if::Report;
+use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::*;
 use rand::rngs::SmallRng;
 use rand::{RngExt, SeedableRng};
@@ -21,7 +22,7 @@ fn pool(lines: &[&str]) -> Ledger {
 
 /// Quotas that do not fit are rejected, and so left out.
 fn random_pool(rng: &mut SmallRng) -> Ledger {
-    let mut ledger = Ledger::at(14);
+    let mut ledger = Ledger::at(NEWEST);
     ledger.grant(&format!("quota acme vcpus {}", rng.random_range(8..20)));
     for (path, most) in [("a", 12), ("b", 12), ("a/x", 6), ("a/y", 6), ("b/x", 6), ("a/x/u", 3)] {
         if rng.random_ratio(7, 8) {
@@ -43,12 +44,9 @@ fn a_rollout_leads_from_any_guarantees_to_any_others() {
     for seed in 0..300 {
         let rng = &mut SmallRng::seed_from_u64(seed);
         let (mut ledger, plan) = (random_pool(rng), query::export(&random_pool(rng).state, None));
-        let command = Command::ApplyAndPrune(Box::new(ApplyAndPrune {
-            plan: plan.clone(),
-            keep_unnamed: Default::default(),
-        }));
+        let pruning = Plan { prune: true, ..plan.clone() };
         let part_bytes = [1, 600, 100_000][rng.random_range(0..3)];
-        let parts = query::rollout::parts(ledger.state.clone(), ledger.now, "".into(), command, part_bytes);
+        let parts = query::rollout::parts(ledger.state.clone(), ledger.now, "".into(), pruning, part_bytes);
         let parts = parts.unwrap_or_else(|rejection| panic!("seed {seed}: {rejection:?}"));
         ledger.decide(parts.into_iter().map(|part| part.command).collect());
         assert_eq!(query::export(&ledger.state, None), plan, "seed {seed}");
@@ -58,10 +56,10 @@ fn a_rollout_leads_from_any_guarantees_to_any_others() {
 #[test]
 fn an_export_keeps_the_guarantee_of_a_rule_above_a_manual_one() {
     let mut ledger = pool(&["scope acme/a/x"]);
-    let Command::SetQuota(set) = ledger.command("quota acme vcpus 8 guarantee=4") else { panic!() };
-    let Command::PutTemplate(mut template) = ledger.command("template team vcpus=8") else { panic!() };
+    let Action::SetQuota(set) = ledger.command("quota acme vcpus 8 guarantee=4").action else { panic!() };
+    let Action::PutTemplate(mut template) = ledger.command("template team vcpus=8").action else { panic!() };
     template.quotas[0].policy = set.policy;
-    ledger.decide(vec![Command::PutTemplate(template)]);
+    ledger.decide(vec![Action::PutTemplate(template).into()]);
     ledger.grant("rule acme teams team path=*");
     ledger.grant("quota acme/a/x vcpus inherit guarantee=2");
     let exported = ["acme/a", "acme/b"].map(|path| {
@@ -88,7 +86,7 @@ fn the_hold_index_takes_a_grant_that_is_older_than_its_end() {
 
 /// Replays one line a minute under other quotas. `#N` is the id that line N made.
 fn what_if(actual: &[&str], planned: &[&str], history: &[&str]) -> Vec<(&'static str, u64)> {
-    let (mut ledger, plan) = (pool(actual), Command::ApplyPlan(query::export(&pool(planned).state, None)));
+    let (mut ledger, plan) = (pool(actual), query::export(&pool(planned).state, None));
     let mut replay = Replay::new(&ledger.state, Overlay::new(&ledger.state, &plan).unwrap());
     let mut ids: Vec<Revision> = Vec::new();
     for line in history {

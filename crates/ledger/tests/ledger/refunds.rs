@@ -100,7 +100,9 @@ impl Run {
             ledger.grant(line);
         }
         ledger.grant("quota acme api_calls unlimited period=week");
-        ledger.ask("invoice enable acme each_child");
+        if version >= 15 {
+            ledger.grant("invoice enable acme each_child");
+        }
         for (scope, period) in QUOTAS {
             ledger.grant(&format!(
                 "quota {scope} cost_usd {} {period} caps=500/day",
@@ -425,7 +427,7 @@ fn a_refund_is_not_dated_before_its_spend() {
         ledger.command("refund acme@cost_usd=5 spent=30d_ago"),
     );
     let events = quorate_ledger::preview(&mut ledger.state, ledger.now, &refund).events;
-    assert_matches!(events[0].body.plain(), quorate_ledger::Body::Refunded { spent_at: date, .. } if *date == spent_at);
+    assert_matches!(&events[0].body, quorate_ledger::Body::Refunded { spent_at: date, .. } if *date == spent_at);
 }
 
 #[test]

@@ -6,8 +6,7 @@ use std::sync::Arc;
 
 use quorate_ledger::access::Identity;
 use quorate_ledger::apply::RefusedClock;
-use quorate_ledger::automation::{AssignmentRule, Named};
-use quorate_ledger::command::{Assignment, PlanWithGrants, UpgradeCluster};
+use quorate_ledger::command::{Action, MAX_BATCH, UpgradeCluster};
 use quorate_ledger::event::EpochCause;
 use quorate_ledger::value::version::{NEWEST, Version};
 use quorate_ledger::*;
@@ -31,9 +30,6 @@ pub struct Script {
     named: BTreeMap<String, Revision>,
     block: Option<Block>,
     checkpoint: Option<(State, LogTime)>,
-    /// Those of the plan that is gathered.
-    grants: Vec<Assignment>,
-    rules: Vec<(Named, AssignmentRule)>,
     /// An empty actor, signed by who is signed in.
     signature: Arc<str>,
     /// Whether events are shown with their invoice data instead of their counters.
@@ -49,8 +45,7 @@ pub struct Script {
 /// Commands that are gathered until `end`.
 enum Block {
     Batch(Vec<Command>),
-    Plan(command::Plan),
-    Prune(command::ApplyAndPrune),
+    Plan(Box<command::Plan>),
     /// One of them could not be made.
     Refused,
 }
@@ -68,8 +63,6 @@ impl Default for Script {
             named: BTreeMap::new(),
             block: None,
             checkpoint: None,
-            grants: Vec::new(),
-            rules: Vec::new(),
             signature: "".into(),
             is_itemized: false,
             has_receipts: false,
@@ -115,7 +108,7 @@ impl goldenscript::Runner for Script {
                 Ok(format!("time is {}\n", print::time(time)))
             }
             "count_denials" => match self.state.unrecorded_denials() {
-                Some(counts) => self.propose(Command::CountDenials(counts), &arguments),
+                Some(counts) => self.propose(Action::CountDenials(counts).into(), &arguments),
                 None => Ok("no denial is unrecorded\n".into()),
             },
             "sign_in" => {
@@ -162,11 +155,8 @@ impl goldenscript::Runner for Script {
             }
             "show" => print::show(&self.state, self.time, &arguments),
             "batch" => self.begin(Block::Batch(Vec::new())),
-            "plan" => self.begin(Block::Plan(command::Plan::default())),
-            "prune" => self.begin(Block::Prune(command::ApplyAndPrune {
-                plan: command::Plan::default(),
-                keep_unnamed: Default::default(),
-            })),
+            "plan" | "prune" => self
+                .begin(Block::Plan(Box::new(command::Plan { prune: name == "prune", ..Default::default() }))),
             "many" => self.many(arguments),
             name => {
                 let made = match name {
@@ -196,7 +186,7 @@ impl Script {
     pub fn at_newest() -> Self {
         let mut script = Self::default();
         let upgrade = UpgradeCluster::to(NEWEST).expect("a version").of_new_ledger();
-        script.propose(Command::UpgradeCluster(upgrade), &Arguments::of_text("")).expect("an upgrade");
+        script.propose(Action::UpgradeCluster(upgrade).into(), &Arguments::of_text("")).expect("an upgrade");
         script
     }
 
@@ -303,18 +293,12 @@ impl Script {
     }
 
     fn end(&mut self) -> Result<std::result::Result<Command, Malformed>> {
-        let grants = std::mem::take(&mut self.grants);
-        let rules = std::mem::take(&mut self.rules);
-        Ok(match self.block.take().ok_or("nothing was begun")? {
-            Block::Batch(commands) => command::Batch::new(commands).map(Command::Batch),
-            Block::Plan(plan) => plan
-                .checked()
-                .and_then(|plan| PlanWithGrants::with_rules(Command::ApplyPlan(plan), grants, rules)),
-            Block::Prune(command::ApplyAndPrune { plan, keep_unnamed }) => plan
-                .checked()
-                .map(|plan| Command::ApplyAndPrune(Box::new(command::ApplyAndPrune { plan, keep_unnamed }))),
+        let action = match self.block.take().ok_or("nothing was begun")? {
+            Block::Batch(commands) => command::Batch::new(commands).map(Action::Batch),
+            Block::Plan(plan) => plan.checked(MAX_BATCH).map(Box::new).map(Action::ApplyPlan),
             Block::Refused => Err(Malformed::new("the block", "has a command that could not be made")),
-        })
+        };
+        Ok(action.map(Command::from))
     }
 
     fn gather(&mut self, name: &str, arguments: &Arguments) -> Result<String> {
@@ -323,20 +307,7 @@ impl Script {
             Block::Batch(commands) => {
                 parse::command(name, arguments, self.time)?.map(|command| commands.push(command)).err()
             }
-            Block::Plan(_) if name == "grant" => {
-                self.grants.push(parse_access::assignment(arguments)?);
-                None
-            }
-            Block::Plan(_) if name == "rule" => {
-                self.rules.push(parse_automation::rule(arguments)?);
-                None
-            }
             Block::Plan(plan) => plan_line(plan, name, arguments)?.err(),
-            Block::Prune(command) if name == "keep_unnamed" => {
-                command.keep_unnamed.extend(command.plan.scopes.last().map(|scope| scope.path.clone()));
-                None
-            }
-            Block::Prune(command) => plan_line(&mut command.plan, name, arguments)?.err(),
             Block::Refused => None,
         };
         if let Some(malformed) = refused {
@@ -357,6 +328,18 @@ fn plan_line(
         "resource" => parse::resource(arguments)?.map(|resource| plan.resources.push(resource)),
         "template" => parse::template(arguments)?.map(|template| plan.templates.push(template)),
         "scope" => parse::scope(arguments)?.map(|scope| plan.scopes.push(scope)),
+        "grant" => {
+            plan.grants.push(parse_access::assignment(arguments)?);
+            Ok(())
+        }
+        "rule" => {
+            plan.rules.push(parse_automation::rule(arguments)?);
+            Ok(())
+        }
+        "keep_unnamed" => {
+            plan.keep_unnamed.extend(plan.scopes.last().map(|scope| scope.path.clone()));
+            Ok(())
+        }
         "apply_template" => {
             let template = arguments.name(1)?;
             planned(plan, arguments)?.1.template = Some(template);

@@ -1,7 +1,7 @@
 //! A scope with very many children: their limits together are exactly its own, every one of them
 //! counts, and room that one gives up is room for another.
 
-use quorate_ledger::command::{NewLimit, NewPolicy};
+use quorate_ledger::command::{Action, NewLimit, NewPolicy};
 use quorate_ledger::outcome::Blocking;
 use quorate_ledger::tree::{ChildPolicy, Rule};
 use quorate_ledger::*;
@@ -41,11 +41,11 @@ fn resource() -> Name {
 
 fn create(path: Path, child_policy: Option<ChildPolicy>) -> Command {
     let create = command::CreateScope::new(path, None, Labels::default(), None, child_policy);
-    Command::CreateScope(create.expect("a scope"))
+    Action::CreateScope(create.expect("a scope")).into()
 }
 
 fn set(scope: Path, limit: NewLimit) -> Command {
-    Command::SetQuota(Box::new(command::SetQuota {
+    Action::SetQuota(Box::new(command::SetQuota {
         scope,
         resource: resource(),
         policy: NewPolicy { limit, ..NewPolicy::default() },
@@ -53,6 +53,7 @@ fn set(scope: Path, limit: NewLimit) -> Command {
         effective_at: None,
         if_version: None,
     }))
+    .into()
 }
 
 fn limit(scope: Path, amount: impl Into<Decimal>) -> Command {
@@ -67,11 +68,11 @@ fn reserve(scope: Path, amount: impl Into<Decimal>) -> Command {
         minimum: None,
         if_sequence: None,
     };
-    Command::Reserve(command::Reserve::new(vec![line]).expect("a reservation"))
+    Action::Reserve(command::Reserve::new(vec![line]).expect("a reservation")).into()
 }
 
 fn delete(path: Path) -> Command {
-    Command::DeleteScope(command::DeleteScope { path, recursive: false })
+    Action::DeleteScope(command::DeleteScope { path, recursive: false }).into()
 }
 
 struct Ledger {
@@ -195,7 +196,7 @@ fn of_very_many_children_the_last_has_the_room_that_it_has() {
     };
     assert_eq!((ledger.held(&last), ledger.held(&path(ROOT))), (EACH.into(), EACH.into()));
     assert_eq!(ledger.denied(reserve(last.clone(), least())), [(last.to_string(), EACH.into())]);
-    ledger.granted(Command::Release(command::Release::all(hold)));
+    ledger.granted(Command::release(hold));
     assert_eq!((ledger.held(&last), ledger.held(&path(ROOT))), (Decimal::ZERO, Decimal::ZERO));
     ledger.granted(reserve(last.clone(), EACH));
     assert_eq!(ledger.held(&path(ROOT)), EACH.into());

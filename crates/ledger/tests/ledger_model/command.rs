@@ -108,7 +108,7 @@ impl World {
     }
 
     /// `None` when the command would not even be well-formed.
-    pub fn command(&self, wish: &Wish) -> Option<Command> {
+    pub fn action(&self, wish: &Wish) -> Option<Action> {
         Some(match wish {
             Wish::Create(wish) => {
                 let planned = self.planned(wish)?;
@@ -120,7 +120,7 @@ impl World {
                     planned.schema,
                     planned.child_policy,
                 );
-                Command::CreateScope(scope.ok()?)
+                Action::CreateScope(scope.ok()?)
             }
             Wish::Deepen => {
                 let scopes = lineage(DEEP).into_iter().map(|at| PlannedScope {
@@ -133,14 +133,14 @@ impl World {
                     quotas: Vec::new(),
                 });
                 let plan = Plan { scopes: scopes.collect(), ..Plan::default() };
-                Command::ApplyPlan(plan.checked().ok()?)
+                Action::ApplyPlan(plan.checked(MAX_BATCH).ok()?.into())
             }
             Wish::Update { at, labels: new, schema: text, child_policy } => {
                 let at = self.at(*at);
                 let root = parent(&at).is_none();
                 let rules = text.filter(|_| root).map(schema);
                 let child_policy = child_policy.filter(|_| root);
-                Command::UpdateScope(UpdateScope::new(path(&at), new.map(labels), rules, child_policy).ok()?)
+                Action::UpdateScope(UpdateScope::new(path(&at), new.map(labels), rules, child_policy).ok()?)
             }
             Wish::Move { from, below, name, force } => {
                 // What has room nowhere, what has no room below, or just something.
@@ -161,39 +161,39 @@ impl World {
                 });
                 let last = from.rsplit('/').next().expect("a path has a last segment");
                 let to = Path::parse(&format!("{below}/{}", name.unwrap_or(last))).ok()?;
-                Command::MoveScope(MoveScope::new(path(&from), to, *force).ok()?)
+                Action::MoveScope(MoveScope::new(path(&from), to, *force).ok()?)
             }
             Wish::Rename(at, to) => {
-                Command::MoveScope(MoveScope::new(path(&lineage(&self.at(*at))[0]), path(to), false).ok()?)
+                Action::MoveScope(MoveScope::new(path(&lineage(&self.at(*at))[0]), path(to), false).ok()?)
             }
             Wish::Delete { at, recursive } => {
                 let is_lent = |path: &str| *recursive && !self.loans(path).is_empty();
                 let path = path(&self.at_of(*at, is_lent));
-                Command::DeleteScope(DeleteScope { path, recursive: *recursive })
+                Action::DeleteScope(DeleteScope { path, recursive: *recursive })
             }
-            Wish::Compact(age) => Command::CompactEvents(self.revision.saturating_add_signed(-age)),
+            Wish::Compact(age) => Action::CompactEvents(self.revision.saturating_add_signed(-age)),
             Wish::UpdateResource(text, more) => {
                 let decimals = self.kind(text).map_or(0, |kind| kind.decimals).checked_add_signed(*more)?;
-                Command::UpdateResource(
+                Action::UpdateResource(
                     quorate_ledger::command::UpdateResource::new(name(text), decimals).ok()?,
                 )
             }
-            Wish::DeleteResource(text) => Command::DeleteResource(name(text)),
-            Wish::ClaimKey(digest) => Command::ClaimKey(digest.to_string().into()),
+            Wish::DeleteResource(text) => Action::DeleteResource(name(text)),
+            Wish::ClaimKey(digest) => Action::ClaimKey(digest.to_string().into()),
             Wish::KeyWindow(ms) => {
-                Command::UpdateClusterSettings(Settings::new([(Setting::KeyWindow, *ms)]).ok()?)
+                Action::UpdateClusterSettings(Settings::new([(Setting::KeyWindow, *ms)]).ok()?)
             }
-            Wish::Upgrade(version) => Command::UpgradeCluster(UpgradeCluster::to(*version).ok()?),
-            Wish::Register(text, other) => Command::RegisterResource(resource(text, *other)?),
+            Wish::Upgrade(version) => Action::UpgradeCluster(UpgradeCluster::to(*version).ok()?),
+            Wish::Register(text, other) => Action::RegisterResource(resource(text, *other)?),
             Wish::PutTemplate { name: text, long, quotas, guess } => {
                 let description = if *long { "for many" } else { "" };
                 let if_version = self.guessed_template(text, *guess);
-                Command::PutTemplate(put_template(text, description, quotas, if_version)?)
+                Action::PutTemplate(put_template(text, description, quotas, if_version)?)
             }
             Wish::ApplyTemplate { at, name: text, guess } => {
                 let if_template_version = self.guessed_template(text, *guess);
                 let scope = path(&self.at(*at));
-                Command::ApplyTemplate(ApplyTemplate { scope, template: name(text), if_template_version })
+                Action::ApplyTemplate(ApplyTemplate { scope, template: name(text), if_template_version })
             }
             Wish::Plan { resource: catalogue, template, scopes: wishes } => {
                 let resources = catalogue.iter().filter_map(|(text, other)| resource(text, *other));
@@ -207,28 +207,30 @@ impl World {
                         scopes.push(planned);
                     }
                 }
-                let plan = Plan { resources: resources.collect(), templates: templates.collect(), scopes };
-                let plan = plan.checked().ok()?;
-                if plan.size() % 4 != 3 {
-                    return Some(Command::ApplyPlan(plan));
+                let plan = Plan {
+                    resources: resources.collect(),
+                    templates: templates.collect(),
+                    scopes,
+                    ..Plan::default()
+                };
+                let mut plan = plan.checked(MAX_BATCH).ok()?;
+                if plan.size() % 4 == 3 {
+                    plan.prune = true;
+                    plan.keep_unnamed =
+                        plan.scopes.iter().skip(1).take(1).map(|scope| scope.path.clone()).collect();
                 }
-                let keep_unnamed =
-                    plan.scopes.iter().skip(1).take(1).map(|scope| scope.path.clone()).collect();
-                Command::ApplyAndPrune(Box::new(quorate_ledger::command::ApplyAndPrune {
-                    plan,
-                    keep_unnamed,
-                }))
+                Action::ApplyPlan(plan.into())
             }
             Wish::Batch(wishes) => {
-                let commands = wishes.iter().filter_map(|wish| self.command(wish));
-                let is_single = |command: &Command| !matches!(command, Command::ApplyTemplate(_));
-                Command::Batch(Batch::new(commands.filter(is_single).collect()).ok()?)
+                let actions = wishes.iter().filter_map(|wish| self.action(wish));
+                let is_single = |action: &Action| !matches!(action, Action::ApplyTemplate(_));
+                Action::Batch(Batch::new(actions.filter(is_single).map(Command::from).collect()).ok()?)
             }
-            wish => self.quota_command(wish).or_else(|| self.hold_command(wish))?,
+            wish => self.quota_action(wish).or_else(|| self.hold_action(wish))?,
         })
     }
 
-    fn quota_command(&self, wish: &Wish) -> Option<Command> {
+    fn quota_action(&self, wish: &Wish) -> Option<Action> {
         Some(match wish {
             Wish::Set { target, policy: new, mask, at, guess } => {
                 let place = self.place_at(*target);
@@ -251,7 +253,7 @@ impl World {
                 if let Some(fields) = &fields {
                     policy = only(fields, &policy);
                 }
-                Command::SetQuota(Box::new(SetQuota {
+                Action::SetQuota(Box::new(SetQuota {
                     scope: path(&place.0),
                     resource: name(&place.1),
                     policy,
@@ -279,7 +281,7 @@ impl World {
                 let delta = if *negative { -delta } else { delta };
                 let if_version = self.guessed(&place, *guess);
                 let adjust = AdjustQuota::new(path(&place.0), name(&place.1), delta, if_version);
-                Command::AdjustQuota(adjust.ok()?)
+                Action::AdjustQuota(adjust.ok()?)
             }
             Wish::DeleteQuota { target, lent, guess } => {
                 let mut place = self.quota_at(*target, |_| true);
@@ -287,7 +289,7 @@ impl World {
                     place = (loan.to.clone(), loan.resource.clone());
                 }
                 let if_version = self.guessed(&place, *guess);
-                Command::DeleteQuota(DeleteQuota {
+                Action::DeleteQuota(DeleteQuota {
                     scope: path(&place.0),
                     resource: name(&place.1),
                     if_version,
@@ -298,12 +300,12 @@ impl World {
                 let reason = if *audit { "audit" } else { "incident" };
                 let if_version = self.guessed(&place, *guess);
                 let lock = LockQuota::new(path(&place.0), name(&place.1), reason, if_version);
-                Command::LockQuota(lock.ok()?)
+                Action::LockQuota(lock.ok()?)
             }
             Wish::Unlock { target, guess } => {
                 let place = self.quota_at(*target, |quota| quota.lock.is_some());
                 let if_version = self.guessed(&place, *guess);
-                Command::UnlockQuota(UnlockQuota {
+                Action::UnlockQuota(UnlockQuota {
                     scope: path(&place.0),
                     resource: name(&place.1),
                     if_version,
@@ -323,7 +325,7 @@ impl World {
                 let (new, if_version) = (limit(&place.1, *new)?, self.guessed(&place, *guess));
                 let (scope, resource) = (path(&place.0), name(&place.1));
                 let replaced = OverrideQuota::new(scope, resource, new, start, end, "event", if_version);
-                Command::OverrideQuota(Box::new(replaced.ok()?))
+                Action::OverrideQuota(Box::new(replaced.ok()?))
             }
             Wish::Cancel { target, which, guess } => {
                 let place = self.quota_at(*target, |quota| !quota.schedule.is_empty());
@@ -338,7 +340,7 @@ impl World {
                     }
                     (id, _) => (place, id.unwrap_or(1)),
                 };
-                Command::CancelSchedule(CancelSchedule {
+                Action::CancelSchedule(CancelSchedule {
                     scope: path(&place.0),
                     resource: name(&place.1),
                     id,
@@ -372,13 +374,13 @@ impl World {
                     self.guessed(&from, guesses.0),
                     self.guessed(&to, guesses.1),
                 );
-                Command::TransferQuota(Box::new(transfer.ok()?))
+                Action::TransferQuota(Box::new(transfer.ok()?))
             }
             _ => return None,
         })
     }
 
-    fn hold_command(&self, wish: &Wish) -> Option<Command> {
+    fn hold_action(&self, wish: &Wish) -> Option<Action> {
         Some(match wish {
             Wish::Reserve { lines, mode, commit, ttl_ms, tagged } => {
                 let mut asked = Vec::new();
@@ -403,32 +405,37 @@ impl World {
                 let labels = if is_plain { Labels::default() } else { labels(1) };
                 let tags = Tags::new("job", if is_plain { "anna" } else { "" }, labels).expect("tags");
                 let tags = tagged.then(|| Arc::new(tags));
-                Command::Reserve(Reserve::with(asked, *mode, *commit, *ttl_ms, tags).ok()?)
+                Action::Reserve(Reserve::with(asked, *mode, *commit, *ttl_ms, tags).ok()?)
             }
             Wish::Commit { hold, lines, is_final } => {
                 let hold = self.picked(*hold);
                 let lines = self.named_lines(hold, lines);
                 let is_final = *is_final || lines.is_empty();
-                Command::Commit(Commit::new(hold, lines, is_final).ok()?)
+                Action::Settle(
+                    HoldRef::Id(hold),
+                    Settlement::Commit(Commit::new(lines, is_final, false).ok()?),
+                )
             }
             Wish::Release { hold, lines } => {
                 let hold = self.picked(*hold);
-                Command::Release(Release::new(hold, self.named_lines(hold, lines)).ok()?)
+                Action::Settle(HoldRef::Id(hold), Settlement::release(self.named_lines(hold, lines)).ok()?)
             }
-            Wish::Renew { hold, ttl_ms } => Command::Renew(Renew::new(self.picked(*hold), *ttl_ms).ok()?),
+            Wish::Renew { hold, ttl_ms } => {
+                Action::Settle(HoldRef::Id(self.picked(*hold)), Settlement::renew(*ttl_ms).ok()?)
+            }
             Wish::Resize { hold, lines } => {
                 let hold = self.picked(*hold);
-                Command::Resize(Resize::new(hold, self.named_lines(hold, lines)).ok()?)
+                Action::Settle(HoldRef::Id(hold), Settlement::resize(self.named_lines(hold, lines)).ok()?)
             }
             Wish::Consume { lines, force } => {
                 let lines = lines.iter().map(|(target, amount)| amount_at(&self.limited_at(*target), amount));
-                Command::Consume(Consume::new(lines.collect(), Tags::default(), *force).ok()?)
+                Action::Consume(Consume::new(lines.collect(), Tags::default(), *force).ok()?)
             }
             Wish::Refund((at, resource), amount) => {
                 let place = |path: &str| (path.to_string(), (*resource).to_string());
                 let scope = self.at_of(*at, |path| self.consumed.contains_key(&place(path)));
                 let lines = vec![amount_at(&place(&scope), amount)];
-                Command::Refund(Refund::new(lines, Tags::default(), None).ok()?)
+                Action::Refund(Refund::new(lines, Tags::default(), None).ok()?)
             }
             _ => return None,
         })

@@ -3,6 +3,7 @@
 use proptest::prelude::*;
 use prost::Message as _;
 use quorate_codec::{batch, block, command, event, keys, local, rows, verdict};
+use quorate_ledger::command::Action;
 use quorate_ledger::outcome::Verdict;
 use quorate_ledger::state::Row;
 use quorate_ledger::value::version::NEWEST;
@@ -60,13 +61,13 @@ pub fn check_block(requests: &[Request], events: &[Event]) -> Result<(), TestCas
         });
         decided.reason = asked.map(|request| request.reason.to_string()).unwrap_or_default();
         let is_first = event.part.is_none_or(|part| part.index == 0);
-        match asked.map(|request| request.command.unkeyed()) {
+        match asked.map(|request| &request.command.action) {
             None => {}
-            Some(Command::Batch(batch)) if event.part.is_some() => {
+            Some(Action::Batch(batch)) if event.part.is_some() => {
                 let index = event.part.map_or(0, |part| part.index);
                 decided.command = Some(one(&batch.commands()[index as usize]));
             }
-            Some(Command::Batch(batch)) => {
+            Some(Action::Batch(batch)) => {
                 let commands = batch.commands().iter().map(one).collect();
                 decided.batch = Some(v1::BatchRequest {
                     atomic: true,

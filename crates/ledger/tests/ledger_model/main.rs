@@ -42,6 +42,8 @@ mod recording;
 mod requests;
 mod rules;
 mod tally;
+#[path = "../requests/versions.rs"]
+mod versions;
 mod wish;
 
 use std::cell::RefCell;

@@ -6,21 +6,20 @@ use proptest::prelude::*;
 use proptest::sample::select;
 use quorate_codec::idempotency;
 use quorate_ledger::apply::RefusedClock;
-use quorate_ledger::command::{ByHoldKey, Command};
+use quorate_ledger::command::{Action, Command, HoldRef, Settlement};
 use quorate_ledger::event::EpochCause;
 use quorate_ledger::state::{Changes, Count, Row, RowKey};
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::value::version::OLDEST;
 use quorate_ledger::{Applied, Body, Event, Outcome, Rejection, Request, Stamp, State, preview};
 
-use crate::model::keys::hold_of;
 use crate::model::{Happened, Model, Reply, happened_of, seen, variant, verdict_of};
 use crate::random::wish;
 use crate::requests::{request, request_id};
 use crate::wish::{
     At, Guess, LimitWish, PATHS, PATHS_AT_FIRST, PolicyWish, RESOURCES, SPARE, ScopeWish, Wish,
 };
-use crate::{encoding, rules};
+use crate::{encoding, rules, versions};
 
 const WINDOW_MS: i64 = 3_600_000;
 const AHEAD_MS: i64 = 60_000;
@@ -211,7 +210,8 @@ impl Pair {
         let mut previewed = None;
         for ask in &entry.asks {
             let Some(request) = self.request(ask) else { continue };
-            if self.model.world.refunds_a_live_hold(&request.command)
+            if versions::since(&request.command) > self.model.world.version
+                || self.model.world.refunds_a_live_hold(&request.command)
                 || self.model.world.may_refund_a_former_parent(&request.command)
                 || self.model.world.has_contested_hold() && resizes(&request.command)
             {
@@ -322,16 +322,19 @@ impl Pair {
     fn request(&self, ask: &Ask) -> Option<Request> {
         let earlier =
             |back: usize| self.sent.len().checked_sub(back + 1).map(|position| &self.sent[position]);
-        let command = |wish| match self.model.world.command(wish)? {
-            Command::UpgradeCluster(upgrade) if !ask.actor.is_empty() => {
+        let action = |wish| match self.model.world.action(wish)? {
+            Action::UpgradeCluster(upgrade) if !ask.actor.is_empty() => {
                 // Bob has searched the events before the floor moved.
                 let mut unused = self.model.ids.unused();
                 unused.to_ms -= u64::from(ask.actor == "bob");
-                Some(Command::UpgradeCluster(upgrade.reopening(unused).unwrap_or(upgrade)))
+                Some(Action::UpgradeCluster(upgrade.reopening(unused).unwrap_or(upgrade)))
             }
-            command if ask.actor == "bob" => Some(self.by_hold_key(command)),
-            command => Some(command),
+            Action::Settle(hold, settlement) if ask.actor == "bob" => {
+                Some(Action::Settle(self.by_key(hold), settlement))
+            }
+            action => Some(action),
         };
+        let command = |wish| action(wish).map(Command::from);
         let new_id = |offset| {
             let made = self.model.world.now.saturating_add_signed(offset);
             request_id(made, self.model.world.revision << 8 | self.steps & 0xff)
@@ -347,8 +350,7 @@ impl Pair {
                 ))
             }
             Identity::KeyAgain(back) => {
-                let mut keyed =
-                    self.sent.iter().rev().filter(|sent| matches!(sent.command, Command::Keyed(_)));
+                let mut keyed = self.sent.iter().rev().filter(|sent| sent.command.key.is_some());
                 Some(request(new_id(0), ask.actor, keyed.nth(back)?.command.clone()))
             }
             Identity::Repeat(back) => earlier(back).cloned(),
@@ -360,13 +362,11 @@ impl Pair {
         }
     }
 
-    /// Names the hold of a command by its key, if it ever had one.
-    fn by_hold_key(&self, mut command: Command) -> Command {
-        let Some(hold) = hold_of(&mut command) else { return command };
-        let Some(key) = self.model.keys.of_hold(*hold) else { return command };
-        *hold = 0;
-        let key = idempotency::key("hold_key", key).expect("a key");
-        Command::ByHoldKey(Box::new(ByHoldKey::new(key, command).expect("a command on a hold")))
+    /// Names a hold by its key, if it ever had one.
+    fn by_key(&self, hold: HoldRef) -> HoldRef {
+        let HoldRef::Id(id) = hold else { return hold };
+        let Some(key) = self.model.keys.of_hold(id) else { return hold };
+        HoldRef::Key(idempotency::key("hold_key", key).expect("a key"))
     }
 
     fn count(&mut self, kind: &str) {
@@ -375,7 +375,7 @@ impl Pair {
 
     fn count_answer(&mut self, request: &Request, outcome: &Outcome) {
         if outcome.replayed {
-            if let Command::Keyed(_) = request.command {
+            if request.command.key.is_some() {
                 self.count("replayed with a key");
             }
             return self.count("Replayed");
@@ -385,19 +385,20 @@ impl Pair {
                 if grant.details().granted.is_some() {
                     self.count("granted in part");
                 }
-                match request.command.unkeyed() {
-                    Command::ByHoldKey(_) => self.count("by hold key"),
-                    Command::Batch(_) | Command::ApplyPlan(_) | Command::ApplyTemplate(_) => {
-                        self.count(&format!("of {}", request.command.unkeyed().name()));
+                match &request.command.action {
+                    Action::ApplyPlan(plan) if plan.prune => {}
+                    Action::Settle(HoldRef::Key(_), _) => self.count("by hold key"),
+                    Action::Batch(_) | Action::ApplyPlan(_) | Action::ApplyTemplate(_) => {
+                        self.count(&format!("of {}", request.command.action.verb()));
                     }
-                    Command::Reserve(reserve) => self.count(&format!("mode {:?}", reserve.mode)),
+                    Action::Reserve(reserve) => self.count(&format!("mode {:?}", reserve.mode)),
                     _ => {}
                 }
             }
             Err(rejection) => {
                 self.count(&variant(rejection));
-                if let (Command::MoveScope(command), Rejection::SchemaConflict { path, .. }) =
-                    (&request.command, &**rejection)
+                if let (Action::MoveScope(command), Rejection::SchemaConflict { path, .. }) =
+                    (&request.command.action, &**rejection)
                 {
                     let below = path.segments().count() - command.from.segments().count();
                     self.count(if command.has_room_for(below) {
@@ -500,12 +501,7 @@ impl Pair {
 }
 
 fn resizes(command: &Command) -> bool {
-    match command {
-        Command::Batch(batch) => batch.commands().iter().any(resizes),
-        Command::Keyed(keyed) => resizes(keyed.command()),
-        Command::ByHoldKey(by_key) => resizes(by_key.command()),
-        command => matches!(command, Command::Resize(_)),
-    }
+    command.parts().iter().any(|part| matches!(part.action, Action::Settle(_, Settlement::Resize(_))))
 }
 
 /// A row without what any event changes by its time alone.

@@ -74,7 +74,7 @@ pub fn check_changes(before: &State, event: &Event) -> Result<(), TestCaseError>
 /// and lose is what is counted at the root, but for budgets, which keep what was used unless a resize
 /// corrects it. One that leaves nothing is a release: `may_correct` says that one such was asked for.
 pub fn check_split(before: &State, event: &Event, may_correct: bool) -> Result<(), TestCaseError> {
-    let (hold, after) = match event.body.plain() {
+    let (hold, after) = match &event.body {
         Body::Reserved(Reserved { hold, lines, .. }) => (*hold, Some(lines.as_slice())),
         Body::Committed { hold, after, .. } => (*hold, after.as_ref().map(|after| after.lines.as_slice())),
         Body::Released { hold, after, .. } | Body::Expired { hold, after, .. } => {
@@ -86,7 +86,7 @@ pub fn check_split(before: &State, event: &Event, may_correct: bool) -> Result<(
     let gives_back = event.touched.iter().any(|touched| {
         touched.used_change < Decimal::ZERO && before.resource(touched.resource).kind == ResourceKind::Budget
     });
-    let corrects = match event.body.plain() {
+    let corrects = match &event.body {
         Body::Resized { .. } => before.version() >= 13,
         Body::Released { after: None, .. } => may_correct && gives_back,
         _ => false,
@@ -155,7 +155,7 @@ pub fn check_use(state: &State) -> Result<(), TestCaseError> {
 
 /// Over the ceiling of a quota that is enforced, more is taken only by force.
 pub fn check_nobody_went_further_over(before: &State, event: &Event) -> Result<(), TestCaseError> {
-    let overruns: &[Overrun] = match event.body.plain() {
+    let overruns: &[Overrun] = match &event.body {
         Body::Reserved(reserved) => &reserved.overruns,
         Body::Consumed(spend) => &spend.overruns,
         Body::ScopeMoved { overruns, .. } => overruns,
@@ -227,7 +227,7 @@ pub fn check_limits_are_within(state: &State) -> Result<(), TestCaseError> {
 
 /// What an event is an example of.
 pub fn tell(event: &Event, mut tell: impl FnMut(&str)) {
-    let body = event.body.plain();
+    let body = &event.body;
     tell(&variant(body));
     let overruns: &[Overrun] = match body {
         Body::Reserved(reserved) => &reserved.overruns,

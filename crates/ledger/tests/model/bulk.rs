@@ -3,7 +3,7 @@
 use std::collections::BTreeMap;
 
 use quorate_ledger::command::{
-    ApplyAndPrune, ApplyTemplate, Command, DeleteQuota, DeleteScope, Plan, PlannedScope, PutTemplate,
+    Action, ApplyTemplate, Command, DeleteQuota, DeleteScope, Plan, PlannedScope, PutTemplate,
 };
 use quorate_ledger::outcome::Details;
 use quorate_ledger::{Grant, Granted, Name, Path, Rejection};
@@ -17,9 +17,9 @@ impl World {
         let first = self.log.len();
         let mut parts = Vec::new();
         for (index, command) in commands.iter().enumerate() {
-            match self.carry_out(command, actor) {
+            match self.carry_out(&command.action, actor) {
                 Ok(grant) => parts.push(grant),
-                Err(rejection) => return Err(part_failed(index, command.name(), rejection)),
+                Err(rejection) => return Err(part_failed(index, command.action.verb(), rejection)),
             }
         }
         self.number_parts(first);
@@ -195,21 +195,20 @@ impl World {
         self.plan_after(plan, Work::default())
     }
 
-    pub fn apply_and_prune(&mut self, command: &ApplyAndPrune) -> Result<Grant, Rejection> {
+    pub fn apply_and_prune(&mut self, plan: &Plan) -> Result<Grant, Rejection> {
         let mut work = Work::default();
         let mut is_blocked = false;
-        for planned in command.plan.scopes.iter().filter(|scope| !command.keep_unnamed.contains(&scope.path))
-        {
+        for planned in plan.scopes.iter().filter(|scope| !plan.keep_unnamed.contains(&scope.path)) {
             let mut deletions = Vec::new();
             if self.scopes.contains_key(planned.path.as_str()) {
-                self.unnamed(&command.plan, planned, &mut deletions);
+                self.unnamed(plan, planned, &mut deletions);
             }
             for deletion in deletions {
                 let goes = |(path, resource): &Place| match &deletion {
-                    Command::DeleteQuota(quota) => {
+                    Action::DeleteQuota(quota) => {
                         (quota.scope.as_str(), quota.resource.as_str()) == (path, resource)
                     }
-                    Command::DeleteScope(top) => Path::parse(path).expect("a path").is_within(&top.path),
+                    Action::DeleteScope(top) => Path::parse(path).expect("a path").is_within(&top.path),
                     _ => false,
                 };
                 is_blocked |= self.quotas.iter().any(|(place, quota)| quota.lock.is_some() && goes(place));
@@ -220,11 +219,11 @@ impl World {
         if is_blocked {
             return Err(super::precondition("CANNOT_PRUNE"));
         }
-        self.plan_after(&command.plan, work)
+        self.plan_after(plan, work)
     }
 
     /// What pruning deletes at a named scope, and below it down to the next named ones.
-    fn unnamed(&self, plan: &Plan, planned: &PlannedScope, deletions: &mut Vec<Command>) {
+    fn unnamed(&self, plan: &Plan, planned: &PlannedScope, deletions: &mut Vec<Action>) {
         let mut wanted: Vec<String> = planned.quotas.iter().map(|quota| quota.resource.to_string()).collect();
         if let Some(name) = &planned.template {
             match plan.templates.iter().find(|template| template.name == *name) {
@@ -233,13 +232,13 @@ impl World {
                     .extend(self.template(name.as_str()).iter().flat_map(|it| it.policies.keys().cloned())),
             }
         }
-        let quotas = |scope: &Path, wanted: &[String]| -> Vec<Command> {
+        let quotas = |scope: &Path, wanted: &[String]| -> Vec<Action> {
             let resources = self.kinds.iter().map(|kind| &kind.name).filter(|name| !wanted.contains(name));
             let set =
                 resources.filter(|name| self.quotas.contains_key(&(scope.to_string(), (*name).clone())));
             set.map(|name| {
                 let resource = Name::parse(name).expect("a name");
-                Command::DeleteQuota(DeleteQuota { scope: scope.clone(), resource, if_version: None })
+                Action::DeleteQuota(DeleteQuota { scope: scope.clone(), resource, if_version: None })
             })
             .collect()
         };
@@ -255,7 +254,7 @@ impl World {
                     deletions.extend(quotas(&path, &[]));
                     parents.push(path);
                 } else {
-                    deletions.push(Command::DeleteScope(DeleteScope { path, recursive: true }));
+                    deletions.push(Action::DeleteScope(DeleteScope { path, recursive: true }));
                 }
             }
         }
@@ -353,8 +352,13 @@ impl World {
         if child_policy.is_some() {
             work.checks.push(Check::Tree(scope.path.to_string()));
         }
-        let done =
-            self.update_scope_only(&UpdateScope { path: scope.path.clone(), labels, schema, child_policy });
+        let done = self.update_scope_only(&UpdateScope {
+            path: scope.path.clone(),
+            labels,
+            patch: None,
+            schema,
+            child_policy,
+        });
         work.add(self.log.len(), done)
     }
 }

@@ -2,7 +2,7 @@
 
 use std::num::NonZeroU64;
 
-use quorate_ledger::command::{Commit, HoldAmount, Mode, Release, Renew, Reserve, Resize};
+use quorate_ledger::command::{Commit, HoldAmount, Mode, Reserve};
 use quorate_ledger::outcome::{Details, Mismatch, TooSmall};
 use quorate_ledger::tree::Enforcement;
 use quorate_ledger::{Grant, Granted, HoldState, Rejection};
@@ -185,8 +185,7 @@ impl World {
         self.unknown_resources(lines.iter().map(|line| line.resource.as_str()))
     }
 
-    pub fn commit(&mut self, command: &Commit) -> Result<Grant, Rejection> {
-        let id = command.hold;
+    pub fn commit(&mut self, id: u64, command: &Commit) -> Result<Grant, Rejection> {
         self.check_lines(&command.lines)?;
         let hold = self.live_hold(id)?;
         if !hold.is_held() {
@@ -219,32 +218,31 @@ impl World {
         Ok(self.alter(id, parts, kind, overruns, Some(HoldState::Committed), false))
     }
 
-    pub fn release(&mut self, command: &Release) -> Result<Grant, Rejection> {
-        self.check_lines(&command.lines)?;
-        let hold = self.live_hold(command.hold)?;
+    pub fn release(&mut self, id: u64, lines: &[HoldAmount]) -> Result<Grant, Rejection> {
+        self.check_lines(lines)?;
+        let hold = self.live_hold(id)?;
         let mut parts = hold.parts.clone();
-        if command.lines.is_empty() {
+        if lines.is_empty() {
             for part in &mut parts {
                 (part.held, part.used) = (0, 0);
             }
         }
-        for (position, amount) in self.named(hold, command.hold, &command.lines, false)? {
+        for (position, amount) in self.named(hold, id, lines, false)? {
             shrink(&mut parts[position], amount);
         }
-        Ok(self.alter(command.hold, parts, "Released", Vec::new(), Some(HoldState::Released), false))
+        Ok(self.alter(id, parts, "Released", Vec::new(), Some(HoldState::Released), false))
     }
 
-    pub fn renew(&mut self, command: &Renew) -> Result<Grant, Rejection> {
-        let id = command.hold;
+    pub fn renew(&mut self, id: u64, ttl_ms: u64) -> Result<Grant, Rejection> {
         let hold = self.live_hold(id)?;
         if !hold.is_held() {
             let revision = hold.revision;
             return Err(Rejection::HoldClosed { hold: id, state: HoldState::Committed, revision });
         }
         let lines: Vec<Place> = hold.parts.iter().map(|part| part.place.clone()).collect();
-        self.ttl(&lines, Some(command.ttl_ms))?;
+        self.ttl(&lines, Some(ttl_ms))?;
         let before = self.counters();
-        let expires_at = self.now.saturating_add(command.ttl_ms);
+        let expires_at = self.now.saturating_add(ttl_ms);
         let revision = self.revision + 1;
         let hold = self.holds.get_mut(&id).expect("it lives");
         (hold.expires_at, hold.revision) = (Some(expires_at), revision);
@@ -252,13 +250,12 @@ impl World {
         Ok(Grant::plain(Granted::Hold { hold: id, expires_at: NonZeroU64::new(expires_at) }))
     }
 
-    pub fn resize(&mut self, command: &Resize) -> Result<Grant, Rejection> {
-        let id = command.hold;
-        self.check_lines(&command.lines)?;
+    pub fn resize(&mut self, id: u64, lines: &[HoldAmount]) -> Result<Grant, Rejection> {
+        self.check_lines(lines)?;
         let hold = self.live_hold(id)?;
         let mut parts = hold.parts.clone();
         let mut grown = Vec::new();
-        for (position, amount) in self.named(hold, id, &command.lines, true)? {
+        for (position, amount) in self.named(hold, id, lines, true)? {
             let part = &mut parts[position];
             let more = amount - part.live();
             if more > 0 {

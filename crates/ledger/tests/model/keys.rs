@@ -1,6 +1,7 @@
 //! Idempotency keys. Every use is kept and searched; the table is never full.
 
-use quorate_ledger::command::{ByHoldKey, Command, Keyed};
+use quorate_codec::idempotency::text_of;
+use quorate_ledger::command::{Action, Command};
 use quorate_ledger::{Granted, Rejection};
 
 use super::{Reply, World, precondition};
@@ -9,7 +10,7 @@ const DAY_MS: u64 = 86_400_000;
 
 #[derive(Debug)]
 struct Use {
-    keyed: Keyed,
+    keyed: Command,
     reply: Reply,
     until: u64,
     /// The hold that it made.
@@ -23,11 +24,11 @@ impl Keys {
     fn find(&self, key: &str, world: &World) -> Option<&Use> {
         let holds =
             |used: &Use| world.now < used.until || used.hold.is_some_and(|id| world.holds.contains_key(&id));
-        self.0.iter().find(|used| used.keyed.key().as_str() == key && holds(used))
+        self.0.iter().find(|used| text_of(&used.keyed) == key && holds(used))
     }
 
-    pub fn repeat(&self, keyed: &Keyed, world: &World) -> Option<Reply> {
-        let first = self.find(keyed.key().as_str(), world)?;
+    pub fn repeat(&self, keyed: &Command, world: &World) -> Option<Reply> {
+        let first = self.find(keyed.key.as_ref()?.key.as_str(), world)?;
         Some(if first.keyed == *keyed {
             Reply { replayed: true, ..first.reply.clone() }
         } else {
@@ -35,13 +36,16 @@ impl Keys {
         })
     }
 
-    pub fn remember(&mut self, keyed: &Keyed, reply: &Reply, world: &World) {
-        let hold = match (keyed.command(), reply.verdict.as_ref().map(|grant| grant.what)) {
-            (Command::Reserve(_), Ok(Granted::Hold { hold, .. })) => Some(hold),
-            (Command::Batch(batch), Ok(_)) if world.version >= 16 => {
+    pub fn remember(&mut self, keyed: &Command, reply: &Reply, world: &World) {
+        let hold = match (&keyed.action, reply.verdict.as_ref().map(|grant| grant.what)) {
+            (Action::Reserve(_), Ok(Granted::Hold { hold, .. })) => Some(hold),
+            (Action::Batch(batch), Ok(_)) if world.version >= 16 => {
                 let parts = &reply.verdict.as_ref().expect("it was granted").details().parts;
-                let made =
-                    batch.commands().iter().zip(parts).filter(|(it, _)| matches!(it, Command::Reserve(_)));
+                let made = batch
+                    .commands()
+                    .iter()
+                    .zip(parts)
+                    .filter(|(it, _)| matches!(it.action, Action::Reserve(_)));
                 match made.map(|(_, part)| part.what).collect::<Vec<_>>()[..] {
                     [Granted::Hold { hold, .. }] => Some(hold).filter(|id| world.holds.contains_key(id)),
                     _ => None,
@@ -55,17 +59,14 @@ impl Keys {
 
     /// The key with which a hold was made, however long ago.
     pub fn of_hold(&self, hold: u64) -> Option<&str> {
-        self.0.iter().find(|used| used.hold == Some(hold)).map(|used| used.keyed.key().as_str())
+        self.0.iter().find(|used| used.hold == Some(hold)).map(|used| text_of(&used.keyed))
     }
 
-    pub fn resolve(&self, by_key: &ByHoldKey, world: &World) -> Result<Command, Rejection> {
-        let used = self.find(by_key.key().as_str(), world);
-        let is_batch = used.is_some_and(|used| matches!(used.keyed.command(), Command::Batch(_)));
+    pub fn resolve(&self, key: &str, world: &World) -> Result<u64, Rejection> {
+        let used = self.find(key, world);
+        let is_batch = used.is_some_and(|used| matches!(used.keyed.action, Action::Batch(_)));
         let hold = used.and_then(|used| used.hold).filter(|id| !is_batch || world.holds.contains_key(id));
-        let mut command = by_key.command().clone();
-        *hold_of(&mut command).expect("a command on a hold") =
-            hold.ok_or_else(|| precondition("UNKNOWN_HOLD_KEY"))?;
-        Ok(command)
+        hold.ok_or_else(|| precondition("UNKNOWN_HOLD_KEY"))
     }
 }
 
@@ -78,15 +79,5 @@ impl World {
         let before = self.counters();
         self.happen(super::Happened::new("ClusterSettingsUpdated"), &[], &before);
         quorate_ledger::Grant::plain(Granted::Done)
-    }
-}
-
-pub fn hold_of(command: &mut Command) -> Option<&mut u64> {
-    match command {
-        Command::Commit(command) => Some(&mut command.hold),
-        Command::Release(command) => Some(&mut command.hold),
-        Command::Renew(command) => Some(&mut command.hold),
-        Command::Resize(command) => Some(&mut command.hold),
-        _ => None,
     }
 }

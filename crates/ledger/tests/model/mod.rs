@@ -44,7 +44,7 @@ mod world;
 
 use ids::{Decided, Ids};
 pub use number::digits;
-use quorate_ledger::command::{Command, UpgradeCluster};
+use quorate_ledger::command::{Action, HoldRef, Settlement, UpgradeCluster};
 use quorate_ledger::outcome::Verdict;
 use quorate_ledger::value::Setting;
 use quorate_ledger::{Grant, Granted, Malformed, Rejection, Request};
@@ -109,9 +109,7 @@ impl Model {
             };
             return Reply { revision, replayed, verdict };
         }
-        if let Command::Keyed(keyed) = &request.command
-            && let Some(reply) = self.keys.repeat(keyed, &self.world)
-        {
+        if let Some(reply) = self.keys.repeat(&request.command, &self.world) {
             return reply;
         }
         let unseen = |rejection| Reply {
@@ -125,18 +123,18 @@ impl Model {
         if made_ms > self.world.now + AHEAD_MS {
             return unseen(malformed("request_id"));
         }
-        if self.world.version < 13 && needs_version_13(&request.command)
-            || self.world.version < 14 && commits_zero(&request.command)
-        {
-            return unseen(precondition("UPGRADE_REQUIRED"));
-        }
-        let verdict = match request.command.unkeyed() {
-            Command::UpgradeCluster(command) => Ok(self.upgrade(*command)),
-            Command::ByHoldKey(by_key) => match self.keys.resolve(by_key, &self.world) {
-                Ok(command) => self.world.answer(&command, &request.actor).map_err(Box::new),
-                Err(rejection) => Err(Box::new(self.world.reject(rejection))),
-            },
-            command => self.world.answer(command, &request.actor).map_err(Box::new),
+        let verdict = match &request.command.action {
+            Action::UpgradeCluster(command) => Ok(self.upgrade(*command)),
+            Action::Settle(HoldRef::Key(key), settlement) => {
+                match self.keys.resolve(key.as_str(), &self.world) {
+                    Ok(hold) => {
+                        let action = Action::Settle(HoldRef::Id(hold), settlement.clone());
+                        self.world.answer(&action, &request.actor).map_err(Box::new)
+                    }
+                    Err(rejection) => Err(Box::new(self.world.reject(rejection))),
+                }
+            }
+            action => self.world.answer(action, &request.actor).map_err(Box::new),
         };
         let revision = self.world.revision;
         let decided = Decided {
@@ -147,8 +145,8 @@ impl Model {
         };
         self.ids.remember(request.id, decided, &self.world);
         let reply = Reply { revision, replayed: false, verdict };
-        if let Command::Keyed(keyed) = &request.command {
-            self.keys.remember(keyed, &reply, &self.world);
+        if request.command.key.is_some() {
+            self.keys.remember(&request.command, &reply, &self.world);
         }
         reply
     }
@@ -177,9 +175,9 @@ impl Model {
 
 impl World {
     /// Carries out a command, or leaves everything as it was but for the event that says why.
-    fn answer(&mut self, command: &Command, actor: &str) -> Result<Grant, Rejection> {
+    fn answer(&mut self, action: &Action, actor: &str) -> Result<Grant, Rejection> {
         let mut next = self.clone();
-        match next.carry_out(command, actor) {
+        match next.carry_out(action, actor) {
             Ok(grant) => {
                 *self = next;
                 Ok(grant)
@@ -195,77 +193,47 @@ impl World {
         rejection
     }
 
-    fn carry_out(&mut self, command: &Command, actor: &str) -> Result<Grant, Rejection> {
-        match command {
-            Command::CreateScope(command) => self.create_scope(command),
-            Command::UpdateScope(command) => self.update_scope(command),
-            Command::MoveScope(command) => self.move_scope(command),
-            Command::DeleteScope(command) => self.delete_scope(command),
-            Command::RegisterResource(resource) => self.register_resource(resource),
-            Command::UpdateResource(command) => {
+    fn carry_out(&mut self, action: &Action, actor: &str) -> Result<Grant, Rejection> {
+        match action {
+            Action::CreateScope(command) => self.create_scope(command),
+            Action::UpdateScope(command) => self.update_scope(command),
+            Action::MoveScope(command) => self.move_scope(command),
+            Action::DeleteScope(command) => self.delete_scope(command),
+            Action::RegisterResource(resource) => self.register_resource(resource),
+            Action::UpdateResource(command) => {
                 self.update_resource(command.resource().as_str(), command.decimals().into())
             }
-            Command::DeleteResource(name) => self.delete_resource(name.as_str()),
-            Command::SetQuota(command) => self.set_quota(command, actor),
-            Command::AdjustQuota(command) => self.adjust_quota(command),
-            Command::DeleteQuota(command) => self.delete_quota(command),
-            Command::LockQuota(command) => self.lock_quota(command, actor),
-            Command::UnlockQuota(command) => self.unlock_quota(command),
-            Command::OverrideQuota(command) => self.override_quota(command, actor),
-            Command::CancelSchedule(command) => self.cancel_schedule(command),
-            Command::TransferQuota(command) => self.transfer_quota(command),
-            Command::PutTemplate(command) => self.put_template(command, ""),
-            Command::ApplyTemplate(command) => self.apply_template(command),
-            Command::ApplyPlan(plan) => self.apply_plan(plan),
-            Command::ApplyAndPrune(command) => self.apply_and_prune(command),
-            Command::CompactEvents(through) => self.compact_events(*through),
-            Command::UpgradeCluster(_) => unreachable!("an upgrade is no part of another command"),
-            Command::Reserve(command) => self.reserve(command, actor),
-            Command::Commit(command) => self.commit(command),
-            Command::Release(command) => self.release(command),
-            Command::Renew(command) => self.renew(command),
-            Command::Resize(command) => self.resize(command),
-            Command::Consume(command) => self.consume(command),
-            Command::Refund(command) => self.refund(command),
-            Command::CommitAndClose(_)
-            | Command::CommitActual(_)
-            | Command::AddCredit(_)
-            | Command::AddDiscount(_)
-            | Command::VoidCredit(_)
-            | Command::AmendCredit(_)
-            | Command::EnableInvoices(_)
-            | Command::DisableInvoices(_)
-            | Command::CloseInvoices(_)
-            | Command::AskIncrease(_)
-            | Command::ApproveIncrease(_)
-            | Command::DenyIncrease(_)
-            | Command::WithdrawIncrease(_)
-            | Command::ReserveShared(_)
-            | Command::ExtendBooking(_)
-            | Command::StartCost(_)
-            | Command::UpdateHold(_)
-            | Command::Reclaim(_)
-            | Command::ReportLease(_)
-            | Command::Conditional(_)
-            | Command::ResetQuota(_)
-            | Command::CountDenials(_)
-            | Command::RecordOperation(_)
-            | Command::SetPrice(_)
-            | Command::CreateBooking(_)
-            | Command::CancelBooking(_)
-            | Command::ReserveBooked(_)
-            | Command::Access(_)
-            | Command::Automation(_)
-            | Command::DeleteIdleScope(_)
-            | Command::PatchScope(_)
-            | Command::ApplyWithGrants(_)
-            | Command::Forced(_) => unreachable!("the model has no rule for {}", command.name()),
-            Command::UpdateClusterSettings(settings) => {
+            Action::DeleteResource(name) => self.delete_resource(name.as_str()),
+            Action::SetQuota(command) => self.set_quota(command, actor),
+            Action::AdjustQuota(command) => self.adjust_quota(command),
+            Action::DeleteQuota(command) => self.delete_quota(command),
+            Action::LockQuota(command) => self.lock_quota(command, actor),
+            Action::UnlockQuota(command) => self.unlock_quota(command),
+            Action::OverrideQuota(command) => self.override_quota(command, actor),
+            Action::CancelSchedule(command) => self.cancel_schedule(command),
+            Action::TransferQuota(command) => self.transfer_quota(command),
+            Action::PutTemplate(command) => self.put_template(command, ""),
+            Action::ApplyTemplate(command) => self.apply_template(command),
+            Action::ApplyPlan(plan) if plan.prune => self.apply_and_prune(plan),
+            Action::ApplyPlan(plan) => self.apply_plan(plan),
+            Action::CompactEvents(through) => self.compact_events(*through),
+            Action::UpgradeCluster(_) => unreachable!("an upgrade is no part of another command"),
+            Action::Reserve(command) => self.reserve(command, actor),
+            &Action::Settle(HoldRef::Id(hold), ref settlement) => match settlement {
+                Settlement::Commit(command) if !command.close => self.commit(hold, command),
+                Settlement::Release(lines) => self.release(hold, lines),
+                Settlement::Renew { ttl_ms } => self.renew(hold, *ttl_ms),
+                Settlement::Resize(lines) => self.resize(hold, lines),
+                other => unreachable!("the model has no rule for {other:?}"),
+            },
+            Action::Consume(command) => self.consume(command),
+            Action::Refund(command) => self.refund(command),
+            Action::UpdateClusterSettings(settings) => {
                 Ok(self.set_key_window(settings.get(Setting::KeyWindow)))
             }
-            Command::ClaimKey(_) => Ok(self.unchanged(0)),
-            Command::ByHoldKey(_) | Command::Keyed(_) => unreachable!("keys are taken off first"),
-            Command::Batch(batch) => self.batch(batch.commands(), actor),
+            Action::ClaimKey(_) => Ok(self.unchanged(0)),
+            Action::Batch(batch) => self.batch(batch.commands(), actor),
+            other => unreachable!("the model has no rule for {other:?}"),
         }
     }
 
@@ -287,35 +255,6 @@ impl World {
         let before = self.counters();
         self.happen(Happened::new("Unchanged"), &[], &before);
         Grant::plain(Granted::Version(version))
-    }
-}
-
-fn needs_version_13(command: &Command) -> bool {
-    match command {
-        Command::Batch(batch) => batch.commands().iter().any(needs_version_13),
-        // The only name beyond version 12 that the model is given has this letter.
-        command if format!("{command:?}").contains('Ü') => true,
-        Command::MoveScope(command) => parent(command.from.as_str()).is_none(),
-        Command::Resize(command) if command.lines.iter().any(|line| line.amount.is_zero()) => true,
-        Command::Keyed(_)
-        | Command::ByHoldKey(_)
-        | Command::UpdateClusterSettings(_)
-        | Command::Consume(_)
-        | Command::Refund(_)
-        | Command::ClaimKey(_) => true,
-        command => matches!(
-            command,
-            Command::ApplyAndPrune(_) | Command::DeleteResource(_) | Command::UpdateResource(_)
-        ),
-    }
-}
-
-fn commits_zero(command: &Command) -> bool {
-    match command.unkeyed() {
-        Command::Batch(batch) => batch.commands().iter().any(commits_zero),
-        Command::ByHoldKey(by_key) => commits_zero(by_key.command()),
-        Command::Commit(commit) => commit.lines.iter().any(|line| line.amount.is_zero()),
-        _ => false,
     }
 }
 

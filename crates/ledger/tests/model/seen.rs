@@ -210,7 +210,7 @@ pub fn variant(debug: &impl std::fmt::Debug) -> String {
 
 /// What an event says, as far as the model says it, too.
 pub fn happened_of(event: &Event) -> (String, Happened) {
-    let drains = match event.body.plain() {
+    let drains = match &event.body {
         Body::QuotaSet { drain, .. }
         | Body::QuotaScheduled { drain, .. }
         | Body::ScheduleCancelled { drain, .. }
@@ -219,7 +219,7 @@ pub fn happened_of(event: &Event) -> (String, Happened) {
         Body::TransferReturned { from, to, .. } => from.iter().chain(to).map(|side| side.drain).collect(),
         _ => Vec::new(),
     };
-    let overruns: &[Overrun] = match event.body.plain() {
+    let overruns: &[Overrun] = match &event.body {
         Body::Reserved(reserved) => &reserved.overruns,
         Body::Consumed(spend) => &spend.overruns,
         Body::Committed { overruns, .. }
@@ -227,7 +227,7 @@ pub fn happened_of(event: &Event) -> (String, Happened) {
         | Body::ScopeMoved { overruns, .. } => overruns,
         _ => &[],
     };
-    let refused = match event.body.plain() {
+    let refused = match &event.body {
         Body::Rejected { rejection, .. } | Body::ScheduleFailed { rejection, .. } => {
             Some(without_texts((**rejection).clone()))
         }
@@ -242,7 +242,7 @@ pub fn happened_of(event: &Event) -> (String, Happened) {
         overruns: overruns.iter().map(|overrun| (overrun.blocking.clone(), overrun.reason)).collect(),
         refused,
     };
-    (variant(event.body.plain()), happened)
+    (variant(&event.body), happened)
 }
 
 /// A rejection without its texts for people.

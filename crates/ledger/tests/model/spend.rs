@@ -1,6 +1,6 @@
 //! Spends without holds, and refunds.
 
-use quorate_ledger::command::{Command, Consume, HoldAmount, Refund};
+use quorate_ledger::command::{Action, Command, Consume, HoldAmount, Refund};
 use quorate_ledger::outcome::Details;
 use quorate_ledger::{Grant, Granted, Rejection};
 
@@ -45,7 +45,7 @@ impl World {
 
     /// Whether it takes back what a live hold has committed, for which the model has no rule.
     pub fn refunds_a_live_hold(&self, command: &Command) -> bool {
-        let Command::Refund(refund) = command.unkeyed() else { return false };
+        let Action::Refund(refund) = &command.action else { return false };
         let (places, amounts) = self.budget_lines(&refund.lines).unwrap_or_default();
         places.iter().zip(amounts).any(|(place, amount)| {
             amount > self.consumed.get(place).copied().unwrap_or(0) && amount <= self.own_spend(place)
@@ -59,7 +59,7 @@ impl World {
 
     /// Whether it may cancel the debt of a former parent. The model has no debts; `receipts.golden` has that rule.
     pub fn may_refund_a_former_parent(&self, command: &Command) -> bool {
-        let Command::Refund(refund) = command.unkeyed() else { return false };
+        let Action::Refund(refund) = &command.action else { return false };
         self.version >= 15
             && refund.lines.iter().any(|line| self.debts_left_behind.contains(line.resource.as_str()))
     }

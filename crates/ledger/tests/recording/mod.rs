@@ -1,12 +1,13 @@
 //! Records the log entries of tests for `scripts/compare-release.sh`: one file for each ledger in the directory
-//! `QUORATE_RECORD`, lowered to the cluster version `QUORATE_RECORD_VERSION`.
+//! `QUORATE_RECORD`, with upgrades to no higher version than `QUORATE_RECORD_VERSION`. The script then has the release
+//! filter out the commands that this version lacks.
 
 use std::cell::RefCell;
 use std::fs::File;
 use std::io::Write as _;
 
 use quorate_codec::batch;
-use quorate_ledger::command::UpgradeCluster;
+use quorate_ledger::command::{Action, UpgradeCluster};
 use quorate_ledger::outcome::Payer;
 use quorate_ledger::value::version::Version;
 use quorate_ledger::{Applied, Command, Request, Stamp, State};
@@ -33,24 +34,24 @@ pub fn apply(state: &mut State, stamp: impl Into<Stamp>, requests: &[Request]) -
     if let Some(version) = version() {
         let requests: Vec<_> = requests.iter().map(|request| lowered(request, version)).collect();
         let entry = batch::encode(&stamp, &requests);
-        // Some tests send commands that would never reach the log.
-        if batch::decode(&entry).is_ok() {
+        // Some tests send commands that would never reach the log. A tick at time 0 is empty, and would start a ledger.
+        if !entry.is_empty() && batch::decode(&entry).is_ok() {
             record(state.revision() == 0, &entry);
         }
     }
     quorate_ledger::apply(state, stamp, requests)
 }
 
-/// A newer command gives way to one that only takes a revision, so that later hold ids still fit.
-pub fn lowered(request: &Request, version: Version) -> Request {
-    let filler = || Command::CompactEvents(u64::MAX);
-    let mut command = match request.command.unkeyed() {
-        Command::UpgradeCluster(upgrade) if upgrade.version() > version => UpgradeCluster::to(version)
+fn lowered(request: &Request, version: Version) -> Request {
+    let mut command = request.command.clone();
+    if let Action::UpgradeCluster(upgrade) = command.action
+        && upgrade.version() > version
+    {
+        // No command upgrades to the oldest version. This one takes a revision too, so that later hold ids still fit.
+        command.action = UpgradeCluster::to(version)
             .map(|to| if upgrade.is_of_new_ledger() { to.of_new_ledger() } else { to })
-            .map_or_else(|_| filler(), Command::UpgradeCluster),
-        _ if request.command.since() > version => filler(),
-        _ => request.command.clone(),
-    };
+            .map_or(Action::CompactEvents(u64::MAX), Action::UpgradeCluster);
+    }
     if version < 16 {
         lower_receipts(&mut command);
     }

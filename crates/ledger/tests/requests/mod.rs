@@ -1,9 +1,8 @@
 //! Requests for tests: ids from a time and a number, fingerprints from the command.
 
-use quorate_ledger::command::NewPolicy;
-use quorate_ledger::hold::HoldFlags;
+use quorate_codec::batch;
+use quorate_ledger::command::{Action, Settlement};
 use quorate_ledger::{Command, Request, RequestId};
-use sha2::{Digest, Sha256};
 
 /// The UUIDv7 that a client whose clock shows `time_ms` makes; `number` stands for its random bits.
 pub fn request_id(time_ms: u64, number: u64) -> RequestId {
@@ -16,14 +15,21 @@ pub fn request_id(time_ms: u64, number: u64) -> RequestId {
 
 /// A request as the server makes it: commands that mean the same have the same fingerprint.
 pub fn request(id: RequestId, actor: &str, command: Command) -> Request {
-    // A command without the newer fields keeps the fingerprint that pinned digests were made with.
-    let no_timing = format!(", timing: {:?}", NewPolicy::default().timing);
-    let no_pacing = format!(", pacing: {:?}", NewPolicy::default().pacing);
-    let no_flags = format!(", flags: {:?}", HoldFlags::default());
-    let text = format!("{command:?}").replace(&no_timing, "").replace(&no_pacing, "");
-    let digest = Sha256::digest(
-        text.replace(&no_flags, "").replace(", cost: None", "").replace(", job: None }", " }"),
-    );
-    let fingerprint = digest[..16].try_into().expect("16 bytes");
+    let fingerprint = batch::fingerprint(&command);
     Request { id, fingerprint, actor: actor.into(), reason: "".into(), command }
+}
+
+/// Whether its message has [`Command::force`]. A reservation, a spend and a move have a field of their own.
+#[allow(dead_code, reason = "the tests of Raft storage share this file")]
+pub fn can_be_forced(action: &Action) -> bool {
+    matches!(
+        action,
+        Action::Settle(_, Settlement::Commit(_))
+            | Action::SetQuota(_)
+            | Action::AdjustQuota(_)
+            | Action::OverrideQuota(_)
+            | Action::CancelSchedule(_)
+            | Action::ApplyTemplate(_)
+            | Action::TransferQuota(_)
+    )
 }

@@ -1,5 +1,6 @@
 //! The promises of a pool, checked against the model.
 
+use quorate_ledger::command::{Action, HoldRef, Settlement};
 use std::cmp::Reverse;
 use std::collections::BTreeMap;
 
@@ -67,7 +68,7 @@ impl Laws {
     }
 
     pub fn follow(&mut self, event: &Event) -> Checked {
-        match event.body.plain() {
+        match &event.body {
             Body::Reserved(reserved) if !reserved.forced => self.check_grant(event, reserved)?,
             Body::Resized { .. } => self.check_growth(event)?,
             Body::Queue(queue) => self.check_change(queue, event.time)?,
@@ -101,20 +102,16 @@ impl Laws {
 
     fn check_grant(&mut self, event: &Event, reserved: &Reserved) -> Checked {
         // The room of a draw was admitted with its booking.
-        if matches!(&event.body, Body::Annotated(annotated) if annotated.booking.is_some()) {
+        if event.details.booking.is_some() {
             self.count("a draw", true);
             return Ok(());
         }
         let (model, state) = (self.model(event.time), &self.state);
-        let scheduled = event.body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
         let lines = reserved.lines.iter().filter_map(|line| {
             Some((model.place(line.scope, line.resource)?, line.held.units() + line.used.units()))
         });
-        let job = Job {
-            lines: lines.collect(),
-            is_firm: scheduled.is_none_or(|it| !it.scheduling.preemptible),
-            ..Job::default()
-        };
+        let job =
+            Job { lines: lines.collect(), is_firm: !event.details.scheduling.preemptible, ..Job::default() };
         ensure!(model.admits(&job), "the model admits each grant", reserved.hold);
         let Some(granted) =
             state.waiter(reserved.hold).filter(|waiter| waiter.earmark.is_none() && self.is_old())
@@ -205,21 +202,18 @@ impl Laws {
     pub fn check_refusal(&mut self, command: &Command, rejection: &Rejection, now: LogTime) -> Checked {
         let (state, Some(rules)) = (&self.state, rules_of_room(rejection)) else { return Ok(()) };
         let is_booked_before = |end| state.bookings_from(0).any(|booking| booking.windows[0].start < end);
-        let (reserve, is_drawn) = match command {
+        let (reserve, is_drawn) = match &command.action {
             _ if state.version() < 16 => return Ok(()),
-            Command::Renew(renew) => {
-                let is_declared = state.job_terms(renew.hold).run.is_some_and(|run| run.is_declared);
+            &Action::Settle(HoldRef::Id(hold), Settlement::Renew { ttl_ms }) => {
+                let is_declared = state.job_terms(hold).run.is_some_and(|run| run.is_declared);
                 ensure!(
-                    state.preemptible(renew.hold).is_none()
-                        && !is_declared
-                        && is_booked_before(now + renew.ttl_ms),
+                    state.preemptible(hold).is_none() && !is_declared && is_booked_before(now + ttl_ms),
                     "only a booking that a firm job would enter denies its renewal",
                     rejection
                 );
                 return Ok(());
             }
-            Command::Reserve(reserve) => (reserve, false),
-            Command::ReserveShared(shared) => (&shared.reserve, shared.booking.is_some()),
+            Action::Reserve(reserve) => (reserve, reserve.booking.is_some()),
             _ => return Ok(()),
         };
         let run_ms =

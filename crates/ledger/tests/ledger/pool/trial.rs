@@ -2,8 +2,8 @@
 
 use std::collections::BTreeMap;
 
-use quorate_ledger::command::Batch;
-use quorate_ledger::{Command, HoldId, LogTime, Outcome, Request, State, apply, preview};
+use quorate_ledger::command::{Action, Batch};
+use quorate_ledger::{HoldId, LogTime, Outcome, Request, State, apply, preview};
 
 use super::laws::Laws;
 use super::shrink::Broken;
@@ -52,7 +52,7 @@ impl Trial {
         };
         let command = match step.strip_prefix("batch\n").and_then(|lines| lines.strip_suffix("\nend")) {
             Some(lines) => {
-                Command::Batch(Batch::new(lines.lines().map(command).collect::<Option<_>>()?).ok()?)
+                Action::Batch(Batch::new(lines.lines().map(command).collect::<Option<_>>()?).ok()?).into()
             }
             None => command(step)?,
         };

@@ -22,7 +22,7 @@ pub fn event(output: &mut String, state: &State, event: &Event) -> Result<()> {
         Some(principal) => format!(" by {principal}"),
     };
     writeln!(output, "event {}{by}{part}: {}", event.revision, body(state, event))?;
-    if let Body::QuotaTransferred { from, to, resource, .. } = event.body.plain() {
+    if let Body::QuotaTransferred { from, to, resource, .. } = &event.body {
         writeln!(output, "    {}", side(state, from, *resource))?;
         writeln!(output, "    {}", side(state, to, *resource))?;
     }
@@ -30,12 +30,10 @@ pub fn event(output: &mut String, state: &State, event: &Event) -> Result<()> {
         let (head, lines) = explain(rejection);
         writeln!(output, "    {head}: {}", lines.join("; "))?;
     }
-    if let Body::Annotated(annotated) = &event.body {
-        over_time::annotations(state, annotated)
-            .iter()
-            .try_for_each(|line| writeln!(output, "    {line}"))?;
+    for line in over_time::details(state, &event.details) {
+        writeln!(output, "    {line}")?;
     }
-    for overrun in overruns(event.body.plain()) {
+    for overrun in overruns(&event.body) {
         writeln!(output, "    {}", over(state, overrun))?;
     }
     for touched in &event.touched {
@@ -51,15 +49,14 @@ pub fn itemized(output: &mut String, state: &State, event: &Event) -> Result<()>
     if !matches!(event.body, Body::Rejected { .. }) {
         writeln!(output, "event {}: {}", event.revision, body(state, event).trim_end())?;
     }
-    let Some(itemization) = event.body.itemization() else { return Ok(()) };
-    for item in &itemization.items {
+    for item in &event.details.items {
         let name = &state.resource(item.key.priced).name;
         writeln!(output, "    {} {name} × {} = {}", item.quantity, item.unit_price, item.cost)?;
     }
-    if let Some(reported) = &itemization.reported {
+    if let Some(reported) = &event.details.reported {
         writeln!(output, "    reported {} + {}%", reported.base, reported.markup)?;
     }
-    for payment in &itemization.payments {
+    for payment in &event.details.payments {
         writeln!(
             output,
             "    credits of {} paid {}",
@@ -99,7 +96,7 @@ fn over(state: &State, overrun: &Overrun) -> String {
 }
 
 fn body(state: &State, event: &Event) -> String {
-    match event.body.plain() {
+    match &event.body {
         Body::ScopeCreated { scope, path, kind, labels, rules } => {
             format!("scope {} made: {path}, {kind}{}{}", scope.0, labelled(labels), ruled(rules.as_ref()))
         }
@@ -177,13 +174,13 @@ fn body(state: &State, event: &Event) -> String {
 }
 
 fn policy_body(state: &State, event: &Event) -> String {
-    match event.body.plain() {
+    match &event.body {
         Body::QuotaSet { scope, resource, policy, version, previous, drain, scheduled } => {
             let before = previous.as_ref().map_or("no quota".into(), policy_text);
             let scheduled = scheduled.map_or(String::new(), |id| format!(" as scheduled by {id}"));
             let place = place(state, *scope, *resource);
             let now = policy_text(policy);
-            let exceptions = event.body.itemization().and_then(|it| it.exceptions.as_ref());
+            let exceptions = event.details.exceptions.as_ref();
             let exceptions =
                 exceptions.map(|it| format!("; exceptions [{}]", it.names().collect::<Vec<_>>().join(", ")));
             let rest = drained(*drain) + &exceptions.unwrap_or_default();
@@ -256,7 +253,7 @@ fn side(state: &State, side: &TransferSide, resource: ResourceId) -> String {
 }
 
 fn hold_body(event: &Event) -> String {
-    match event.body.plain() {
+    match &event.body {
         Body::Reserved(reserved) => {
             let word = if reserved.committed { "reserved and committed" } else { "reserved" };
             let force = if reserved.forced { " by force" } else { "" };
@@ -267,7 +264,10 @@ fn hold_body(event: &Event) -> String {
             let until =
                 reserved.expires_at.map_or(String::new(), |end| format!(" until {}", time(end.get())));
             let tags = reserved.tags.as_deref().map_or(String::new(), tagged);
-            format!("{word}{force}{until}: {lines}{tags}{}", sharing::scheduled(&event.body, reserved.hold))
+            format!(
+                "{word}{force}{until}: {lines}{tags}{}",
+                sharing::scheduled(&event.details, reserved.hold)
+            )
         }
         Body::Committed { hold, after, .. } => format!("hold {hold} committed{}", left(after.as_ref())),
         Body::Released { hold, after, .. } => format!("hold {hold} released{}", left(after.as_ref())),
@@ -276,7 +276,7 @@ fn hold_body(event: &Event) -> String {
             format!(
                 "hold {hold} renewed until {}{}",
                 time(expires_at.get()),
-                sharing::scheduled(&event.body, *hold)
+                sharing::scheduled(&event.details, *hold)
             )
         }
         Body::LeaseReported { hold, after, .. } => format!("lease {hold} reported{}", left(Some(after))),

@@ -2,7 +2,7 @@
 
 use std::fmt::Write;
 
-use quorate_ledger::event::{Annotated, Spend};
+use quorate_ledger::event::{EventDetails, Spend};
 use quorate_ledger::money::CostKey;
 use quorate_ledger::outcome::BookingConflict;
 use quorate_ledger::tree::Timing;
@@ -140,13 +140,12 @@ fn spent(spend: &Spend) -> String {
 }
 
 /// What prices and bookings add to an event, line by line.
-pub fn annotations(state: &State, annotated: &Annotated) -> Vec<String> {
+pub fn details(state: &State, details: &EventDetails) -> Vec<String> {
     let name = |resource| &state.resource(resource).name;
     let of = |key: CostKey| format!("{} for {}", name(key.budget), place(state, key.scope, key.priced));
-    let mut lines: Vec<String> =
-        annotated.booking.iter().map(|id| format!("draws on booking {id}")).collect();
-    lines.extend(annotated.broken.iter().map(|id| format!("breaks booking {id}")));
-    if let Some(cost) = &annotated.cost {
+    let mut lines: Vec<String> = details.booking.iter().map(|id| format!("draws on booking {id}")).collect();
+    lines.extend(details.broken.iter().map(|id| format!("breaks booking {id}")));
+    if let Some(cost) = &details.cost {
         lines.extend(
             cost.charges
                 .iter()

@@ -1,6 +1,6 @@
 //! Guarantees, waiters and victims, for people.
 
-use quorate_ledger::event::{QueueChange, QueueEvent, QueueScanned, WaitEnd};
+use quorate_ledger::event::{EventDetails, QueueChange, QueueEvent, QueueScanned, WaitEnd};
 use quorate_ledger::pool::{Earmark, Scheduling, Waiter};
 use quorate_ledger::tree::Sharing;
 use quorate_ledger::*;
@@ -36,24 +36,17 @@ fn scheduling(
     terms.into_iter().filter(|(is_set, _)| *is_set).map(|(_, text)| text).collect()
 }
 
-/// The additions to a `Reserved`.
-pub fn scheduled(body: &Body, hold: HoldId) -> String {
-    let scheduled = body.itemization().and_then(|itemization| itemization.scheduled.as_ref());
-    scheduled.map_or(String::new(), |scheduled| {
-        let waiter = scheduled.queued.as_ref().map(|_| format!(", for waiter {hold}"));
-        scheduling(scheduled.scheduling, scheduled.flags)
-            + &[
-                scheduled.job.run.map(|run| format!(", ends at {}", time(run.ends_at))),
-                (scheduled.job.alternative > 0)
-                    .then(|| format!(", alternative {}", scheduled.job.alternative)),
-                scheduled.job.acknowledge_by.map(|by| format!(", to be acknowledged by {}", time(by))),
-                scheduled.name.as_ref().map(|name| format!(", named {name}")),
-                waiter,
-            ]
-            .into_iter()
-            .flatten()
-            .collect::<String>()
-    })
+/// The terms of a new or renewed hold.
+pub fn scheduled(details: &EventDetails, hold: HoldId) -> String {
+    let job = details.job.unwrap_or_default();
+    let terms = [
+        job.run.map(|run| format!(", ends at {}", time(run.ends_at))),
+        (job.alternative > 0).then(|| format!(", alternative {}", job.alternative)),
+        job.acknowledge_by.map(|by| format!(", to be acknowledged by {}", time(by))),
+        details.name.as_ref().map(|name| format!(", named {name}")),
+        details.queued.as_ref().map(|_| format!(", for waiter {hold}")),
+    ];
+    scheduling(details.scheduling, details.flags) + &terms.into_iter().flatten().collect::<String>()
 }
 
 fn earmarked(earmark: Earmark) -> &'static str {

@@ -144,13 +144,12 @@ impl Gateway {
         let request = request(request_id(now, self.ledger.state.revision()), "", self.ledger.command(line));
         let state = &mut self.ledger.state;
         let mut applied = apply(state, now, &[request]);
-        for Event { body, .. } in &applied.events {
-            let Some(itemization) = body.itemization() else { continue };
-            for payment in &itemization.payments {
+        for Event { body, details, .. } in &applied.events {
+            for payment in &details.payments {
                 *self.paid_by_credits.entry(payment.scope).or_default() += payment.amount;
             }
-            for item in &itemization.items {
-                let Body::Consumed(spend) = body.plain() else { panic!("{body:?} has a cost") };
+            for item in &details.items {
+                let Body::Consumed(spend) = body else { panic!("{body:?} has a cost") };
                 let (user, resource) =
                     (&state.scope(item.key.scope).path, &state.resource(item.key.priced).name);
                 let key = (

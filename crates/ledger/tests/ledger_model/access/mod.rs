@@ -18,7 +18,7 @@ use quorate_codec::batch::Prepared;
 use quorate_codec::event::{Position, Recorded};
 use quorate_codec::{batch, block, event, idempotency, rows};
 use quorate_ledger::access::{PrincipalName, SYSTEM};
-use quorate_ledger::command::{AccessChange, NewKey, UpgradeCluster};
+use quorate_ledger::command::{AccessChange, Action, NewKey, UpgradeCluster};
 use quorate_ledger::event::{OverrunReason, QueueChange, WaitEnd};
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::*;
@@ -66,17 +66,18 @@ impl<'a> Run<'a> {
             replay: Replay::default(),
             tally,
         };
-        let mut commands = vec![Command::UpgradeCluster(UpgradeCluster::to(crate::NEWEST).unwrap())];
+        let mut commands: Vec<Command> =
+            vec![Action::UpgradeCluster(UpgradeCluster::to(crate::NEWEST).unwrap()).into()];
         for text in &PATHS[..PATHS.len() - 1] {
             let policy = (!text.contains('/')).then_some(ChildPolicy::Unchecked);
             let create =
                 command::CreateScope::new(Path::parse(text).unwrap(), None, Labels::default(), None, policy);
-            commands.push(Command::CreateScope(create.unwrap()));
+            commands.push(Action::CreateScope(create.unwrap()).into());
         }
         commands.extend(["a", "z"].map(|root| Wish::Quota(root, 25).command()));
         let key =
             NewKey { name: PrincipalName::of_key("name", "root").unwrap(), hash: [1; 32], expires_at: None };
-        commands.push(Command::Access(Box::new(AccessChange::Init { key, keep_open: false })));
+        commands.push(Action::Access(Box::new(AccessChange::Init { key, keep_open: false })).into());
         for command in commands {
             run.send(Caller { principal: "anonymous", ..LEADER }, command).verdict.unwrap();
         }
@@ -155,7 +156,7 @@ impl<'a> Run<'a> {
         for event in
             self.applied.events.iter().filter(|event| event.revision > after && event.cause == Cause::Time)
         {
-            match event.body.plain() {
+            match &event.body {
                 Body::Reserved(reserved) => {
                     assert!(
                         self.oracle.has(
@@ -185,7 +186,7 @@ impl<'a> Run<'a> {
             apply(&mut before, self.now, &self.requests[..self.requests.len() - 1]);
             events = preview(&mut before, self.now, &first).events;
         }
-        let mut overruns = events.iter().flat_map(|event| match event.body.plain() {
+        let mut overruns = events.iter().flat_map(|event| match &event.body {
             Body::Reserved(reserved) => &reserved.overruns[..],
             _ => &[],
         });

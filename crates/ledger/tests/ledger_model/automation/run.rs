@@ -155,7 +155,7 @@ pub fn is_done(applied: &Applied) -> bool {
 }
 
 pub fn automatic(event: &Event) -> Option<&AutomationEvent> {
-    match event.body.plain() {
+    match &event.body {
         Body::Automation(event) => Some(event),
         _ => None,
     }

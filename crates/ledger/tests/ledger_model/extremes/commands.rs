@@ -4,7 +4,7 @@ use quorate_codec::idempotency;
 use quorate_ledger::access::{Permissions, PrincipalName};
 use quorate_ledger::automation::{Alert, AlertKind, AssignmentRule, Named, Pattern, Selector};
 use quorate_ledger::command::{
-    self, AccessChange, Assignment, AutomationChange, HoldAmount, Mode, NewKey, PlanWithGrants,
+    self, AccessChange, Action, Assignment, AutomationChange, HoldAmount, HoldRef, Mode, NewKey, Settlement,
     UpgradeCluster,
 };
 use quorate_ledger::hold::{HoldFlags, Tags};
@@ -13,43 +13,78 @@ use quorate_ledger::pool::Scheduling;
 use quorate_ledger::tree::{ChildPolicy, IncreaseTarget, PolicyField, Schema};
 use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::value::{Setting, Settings};
-use quorate_ledger::{Command, HoldId, HoldState, Malformed, Name, Path, Resource, ResourceKind};
+use quorate_ledger::{Command, HoldId, HoldState, Name, Path, Resource, ResourceKind};
 use rand::RngExt;
 
 use super::values::Draw;
+use crate::requests::can_be_forced;
+use crate::versions;
 
 type Generator = fn(&mut Draw<'_>) -> Option<Command>;
 
+/// A line is `Kind, weight => payload` for an action of that name, or in the second list `Kind, weight => command`.
 macro_rules! kinds {
-    ($d:ident; $($kind:ident, $weight:literal => $payload:expr;)*) => {
+    ($d:ident; $($kind:ident, $weight:literal => $payload:expr;)* @variants $($variant:ident, $share:literal => $command:expr;)*) => {
         /// Name, usual weight and generator.
-        pub const KINDS: &[(&str, u32, Generator)] =
-            &[$((stringify!($kind), $weight, |$d| Some(Command::$kind($payload)))),*];
+        pub const KINDS: &[(&str, u32, Generator)] = &[
+            $((stringify!($kind), $weight, |$d| Some(Action::$kind($payload).into())),)*
+            $((stringify!($variant), $share, |$d| Some($command.into())),)*
+        ];
 
-        /// Exhaustive, so that a new kind of command does not compile without a generator.
-        pub fn kind_of(command: &Command) -> &'static str {
-            match command {
-                $(Command::$kind(_) => stringify!($kind),)*
+        /// Exhaustive, so that a new kind of action does not compile without a generator.
+        fn kind_of_action(action: &Action) -> &'static str {
+            match action {
+                $(Action::$kind(_) => stringify!($kind),)*
+                Action::Settle(_, settlement) => kind_of_settlement(settlement),
             }
         }
     };
 }
 
-/// The payload of a command that only a wrapping function can make.
+/// The payload of an action that a function returns whole.
 macro_rules! payload {
     ($kind:ident, $made:expr) => {
-        if let Ok(Command::$kind(payload)) = $made { payload } else { return None }
+        if let Action::$kind(payload) = $made { payload } else { return None }
     };
+}
+
+/// The name of its generator in `KINDS`.
+pub fn kind_of(command: &Command) -> &'static str {
+    match &command.action {
+        _ if command.key.is_some() => "Keyed",
+        _ if command.if_unchanged.is_some() => "Conditional",
+        _ if command.force => "Forced",
+        Action::Settle(HoldRef::Key(_) | HoldRef::Name(..), _) => "ByHoldKey",
+        Action::Reserve(reserve)
+            if reserve.wait_ms.is_some() || reserve.scheduling != Scheduling::default() =>
+        {
+            "ReserveShared"
+        }
+        Action::Reserve(reserve) if reserve.booking.is_some() => "ReserveBooked",
+        Action::UpdateScope(update) if update.patch.is_some() => "PatchScope",
+        Action::ApplyPlan(plan) if plan.prune => "ApplyAndPrune",
+        Action::ApplyPlan(plan) if !plan.rules.is_empty() => "ApplyWithGrants",
+        action => kind_of_action(action),
+    }
+}
+
+fn kind_of_settlement(settlement: &Settlement) -> &'static str {
+    match settlement {
+        Settlement::Commit(commit) if commit.close => "CommitAndClose",
+        Settlement::Commit(_) => "Commit",
+        Settlement::Actual(_) => "CommitActual",
+        Settlement::Release(_) => "Release",
+        Settlement::Renew { .. } => "Renew",
+        Settlement::Resize(_) => "Resize",
+        Settlement::StartCost => "StartCost",
+        Settlement::Update(_) => "UpdateHold",
+        Settlement::Report(_) => "ReportLease",
+    }
 }
 
 kinds! { d;
     CreateScope, 4 => command::CreateScope::new(d.path(), None, d.labels(), None, d.child_policy()).ok()?;
     UpdateScope, 2 => command::UpdateScope::new(d.path(), Some(d.labels()), d.schema(), d.child_policy()).ok()?;
-    PatchScope, 2 => {
-        let update = command::UpdateScope::new(d.path(), Some(d.labels()), None, None).ok()?;
-        let removed = d.labels().iter().map(|(key, _)| key.to_owned()).collect();
-        command::PatchScope::new(update, removed).ok().filter(|_| d.state.version() > 15)?.into()
-    };
     MoveScope, 8 => command::MoveScope::new(d.path(), d.path(), d.chance(50)).ok()?;
     DeleteScope, 1 => command::DeleteScope { path: d.path(), recursive: d.chance(10) };
     DeleteIdleScope, 12 => {
@@ -82,7 +117,7 @@ kinds! { d;
         let (HoldAmount { scope, resource, amount }, time) = (d.line(), d.time());
         let until = d.pick(&[None, Some(At(time)), Some(Period), Some(Never)]);
         let target = d.increase_target(&scope, &resource);
-        command::AskIncrease { scope, resource, target, amount, until, reason: "why".into() }.checked().ok().filter(|_| d.state.version() > 14)?.into()
+        command::AskIncrease { scope, resource, target, amount, until, reason: "why".into() }.checked().ok()?.into()
     };
     ApproveIncrease, 12 => {
         let (amount, until) = (d.maybe(30, |d| d.line().amount), d.maybe(30, Draw::time));
@@ -94,26 +129,15 @@ kinds! { d;
     ApplyTemplate, 1 => {
         command::ApplyTemplate { scope: d.path(), template: d.template(), if_template_version: d.version() }
     };
-    ApplyPlan, 3 => d.plan()?;
-    ApplyAndPrune, 1 => command::ApplyAndPrune { plan: d.plan()?, keep_unnamed: Default::default() }.into();
+    ApplyPlan, 3 => d.plan()?.into();
     Reserve, 30 => if d.chance(20) { d.lease()? } else {
-        let reserve = Command::Reserve(d.reserve()?);
+        let reserve = Action::Reserve(d.reserve()?);
         payload!(Reserve, d.with_cost(reserve))
-    };
-    Commit, 6 => d.commit()?;
-    Release, 4 => {
-        let (hold, lines) = d.hold();
-        command::Release::new(hold, lines).ok()?
-    };
-    Renew, 3 => command::Renew::new(d.hold().0, d.duration()).ok()?;
-    Resize, 10 => {
-        let (hold, lines) = d.hold();
-        command::Resize::new(hold, lines).ok()?
     };
     Consume, 10 => {
         let mut consume = command::Consume::new(d.lines(ResourceKind::Budget), d.tags(), d.chance(40)).ok()?;
         (consume.used_at, consume.is_estimate) = (d.maybe(10, Draw::time), d.chance(5));
-        payload!(Consume, d.with_cost(Command::Consume(consume)))
+        payload!(Consume, d.with_cost(Action::Consume(consume)))
     };
     Refund, 12 => match d.any(d.books.charges.keys().copied().rev().take(12)).filter(|_| d.chance(40)) {
         Some(id) => {
@@ -133,15 +157,10 @@ kinds! { d;
         let through = d.maybe(50, |d| quorate_ledger::value::Month::at(d.time(), None));
         command::CloseInvoices { scope: d.maybe(70, Draw::path), through, cursor: d.pick(&[0, 0, 2, u32::MAX]) }.into()
     };
-    CommitAndClose, 3 => d.commit()?;
-    CommitActual, 6 => {
-        let commit = Command::CommitActual(d.commit_actual()?.into());
-        payload!(CommitActual, d.with_cost(commit))
-    };
     AddDiscount, 3 => {
-        let add = d.credit().and_then(|credit| d.add_credit(credit)).filter(|_| d.state.version() > 15)?;
+        let add = d.credit().and_then(|credit| d.add_credit(credit))?;
         let priority = command::AddCredit::DEFAULT_PRIORITY;
-        payload!(AddDiscount, command::AddCredit { priority, from: None, until: None, ..add }.into_discount())
+        payload!(AddDiscount, command::AddCredit { priority, from: None, until: None, ..add }.into_discount().ok()?)
     };
     AddCredit, 10 => d.credit().and_then(|credit| d.add_credit(credit))?.into();
     VoidCredit, 3 => d.credit()?.into();
@@ -151,22 +170,7 @@ kinds! { d;
     CreateBooking, 6 => d.create_booking()?.into();
     CancelBooking, 1 => d.booking();
     ExtendBooking, 4 => command::ExtendBooking::new(d.booking(), d.time()).ok()?;
-    ReserveBooked, 5 => command::ReserveBooked { reserve: d.reserve()?, booking: d.booking() }.into();
-    ReserveShared, 30 => d.reserve_shared()?.into();
-    StartCost, 6 => d.hold().0;
-    UpdateHold, 8 => {
-        use command::HoldChange::{Acknowledge, Priority, RunTime};
-        let changes = [Priority(d.pick(&[i32::MIN, 1, i32::MAX])), RunTime(d.duration()), Acknowledge];
-        command::UpdateHold::new(d.hold().0, d.pick(&changes)).ok()?
-    };
     Reclaim, 4 => command::Reclaim { scope: d.path(), resource: d.resource() };
-    ReportLease, 12 => d.report_lease()?.into();
-    Conditional, 12 => {
-        let (revision, key) = (d.pick(&[1, d.state.revision(), u64::MAX]), idempotency::key("key", &d.key()).ok());
-        let holds = Vec::from_iter(d.maybe(30, |d| d.hold().0));
-        command::Conditional::new(d.command()?, revision, holds, key).ok()?.in_epoch(d.maybe(30, |d| d.pick(&[0, d.state.epoch().id, u64::MAX]))).into()
-    };
-    Forced, 16 => command::Forced::new(d.command()?).ok()?.into();
     CompactEvents, 1 => d.pick(&[1, d.state.revision().max(1), u64::MAX]);
     UpgradeCluster, 1 => UpgradeCluster::to(d.rng.random_range(13..=NEWEST)).ok().filter(|_| d.chance(30))?;
     UpdateClusterSettings, 1 => {
@@ -181,33 +185,70 @@ kinds! { d;
     ClaimKey, 1 => d.pick(&["one", "two"]).into();
     Access, 2 => d.access()?.into();
     Automation, 8 => d.automation()?.into();
+    Batch, 5 => command::Batch::new(d.some(Draw::command)).ok()?;
+
+    @variants
+    PatchScope, 2 => {
+        let update = command::UpdateScope::new(d.path(), Some(d.labels()), None, None).ok()?;
+        let removed = d.labels().iter().map(|(key, _)| key.to_owned()).collect();
+        Action::UpdateScope(update.into_patch(removed).ok()?)
+    };
+    ApplyAndPrune, 1 => Action::ApplyPlan(command::Plan { prune: true, ..d.plan()? }.into());
     ApplyWithGrants, 1 => {
         let (grants, rules) = (d.maybe(30, Draw::grant).into_iter().collect(), vec![(d.named(), d.rule()?)]);
         let mut quotas = || Vec::from_iter(d.maybe(25, |d| QuotaName { scope: d.path(), resource: d.resource() }));
         let (absent, oversubscribed) = (quotas(), quotas());
         let price = d.maybe(25, Draw::set_price).flatten().filter(|price| price.effective_at.is_none());
-        let supplement = command::Supplement { prices: Vec::from_iter(price), absent, oversubscribed };
-        let plan = d.plan()?;
-        let supplement = supplement.checked(&plan, command::MAX_BATCH).ok()?;
-        payload!(ApplyWithGrants, PlanWithGrants::with_supplement(Command::ApplyPlan(plan), grants, rules, supplement))
+        let plan = command::Plan { grants, rules, absent, oversubscribed, prices: Vec::from_iter(price), ..d.plan()? };
+        Action::ApplyPlan(plan.checked(command::MAX_BATCH).ok()?.into())
     };
+    ReserveBooked, 5 => Action::Reserve(d.reserve()?.drawing_on(d.booking()).ok()?);
+    ReserveShared, 30 => Action::Reserve(d.reserve_shared()?);
+    Commit, 6 => d.commit(false)?;
+    CommitAndClose, 3 => d.commit(true)?;
+    CommitActual, 6 => {
+        let commit = d.commit_actual()?;
+        d.with_cost(commit)
+    };
+    Release, 4 => {
+        let (hold, lines) = d.hold();
+        Command::settle(hold, Settlement::release(lines).ok()?)
+    };
+    Renew, 3 => Command::settle(d.hold().0, Settlement::renew(d.duration()).ok()?);
+    Resize, 10 => {
+        let (hold, lines) = d.hold();
+        Command::settle(hold, Settlement::resize(lines).ok()?)
+    };
+    StartCost, 6 => Command::settle(d.hold().0, Settlement::StartCost);
+    UpdateHold, 8 => {
+        use command::HoldChange::{Acknowledge, Priority, RunTime};
+        let changes = [Priority(d.pick(&[i32::MIN, 1, i32::MAX])), RunTime(d.duration()), Acknowledge];
+        Command::settle(d.hold().0, Settlement::update(d.pick(&changes)).ok()?)
+    };
+    ReportLease, 12 => d.report_lease()?;
     ByHoldKey, 2 => {
-        let inner = [Command::Commit(command::Commit::all(0)), Command::Release(command::Release::all(0))];
         let state = d.state;
         let named = state.live_holds_from(0).find_map(|hold| state.hold_name(hold.id)).filter(|_| d.chance(50));
-        let by_key = match named {
-            Some(name) => command::ByHoldKey::named(state.scope(name.scope).path.clone(), &name.text, d.pick(&inner)),
-            None => command::ByHoldKey::new(idempotency::key("key", &d.key()).ok()?, d.pick(&inner)),
+        let hold = match named {
+            Some(name) => HoldRef::named(state.scope(name.scope).path.clone(), &name.text).ok()?,
+            None => HoldRef::Key(idempotency::key("key", &d.key()).ok()?),
         };
-        by_key.ok()?.into()
+        let commit = Settlement::Commit(command::Commit::new(Vec::new(), true, false).ok()?);
+        Action::Settle(hold, d.pick(&[commit, Settlement::Release(Vec::new())]))
     };
+    Conditional, 12 => {
+        let (revision, key) = (d.pick(&[1, d.state.revision(), u64::MAX]), idempotency::key("key", &d.key()).ok());
+        let holds = Vec::from_iter(d.maybe(30, |d| d.hold().0));
+        let epoch_id = d.maybe(30, |d| d.pick(&[0, d.state.epoch().id, u64::MAX]));
+        d.unkeyed()?.with_precondition(command::Precondition { revision, holds, key, epoch_id }).ok()?
+    };
+    Forced, 16 => Command { force: true, ..d.unkeyed().filter(|command| can_be_forced(&command.action))? };
     Keyed, 6 => {
-        let inner = if d.chance(50) { Command::Reserve(d.reserve()?) } else { d.command()? };
+        let inner = if d.chance(50) { Action::Reserve(d.reserve()?).into() } else { d.command()? };
         // Only the leader sends these, and never under a key.
-        let is_the_leaders = matches!(inner, Command::CountDenials(_) | Command::RecordOperation(_) | Command::Automation(_));
-        payload!(Keyed, idempotency::keyed(&d.key(), (!is_the_leaders).then_some(inner)?))
+        let is_the_leaders = matches!(inner.action, Action::CountDenials(_) | Action::RecordOperation(_) | Action::Automation(_));
+        idempotency::keyed(&d.key(), (!is_the_leaders).then_some(inner)?).ok()?
     };
-    Batch, 5 => command::Batch::new(d.some(Draw::command)).ok()?;
 }
 
 impl Draw<'_> {
@@ -217,7 +258,12 @@ impl Draw<'_> {
             sum += weight;
             ticket < sum
         })?;
-        KINDS[kind].2(self)
+        KINDS[kind].2(self).filter(|command| versions::since(command) <= self.cluster_version)
+    }
+
+    /// A key comes last, because it has the fingerprint of the rest.
+    fn unkeyed(&mut self) -> Option<Command> {
+        self.command().filter(|command| command.key.is_none())
     }
 
     fn increase(&mut self) -> Option<u64> {
@@ -298,7 +344,7 @@ impl Draw<'_> {
             )
         });
         let others = self.any(caps.chain([IncreaseTarget::Guarantee]));
-        others.filter(|_| self.state.version() > 15 && self.chance(50)).unwrap_or_default()
+        others.filter(|_| self.cluster_version > 15 && self.chance(50)).unwrap_or_default()
     }
 
     fn cancel_schedule(&mut self) -> Option<command::CancelSchedule> {
@@ -334,7 +380,7 @@ impl Draw<'_> {
         });
         let resources = self.maybe(15, Self::definition).flatten().into_iter().collect();
         let templates = self.maybe(15, Self::put_template).flatten().into_iter().collect();
-        command::Plan { resources, templates, scopes }.checked().ok()
+        command::Plan { resources, templates, scopes, ..Default::default() }.checked(command::MAX_BATCH).ok()
     }
 
     fn reserve(&mut self) -> Option<command::Reserve> {
@@ -349,7 +395,7 @@ impl Draw<'_> {
         }
         let commit = self.chance(35);
         let ttl_ms = self.maybe(if commit { 0 } else { 50 }, Self::duration);
-        let percent = if self.state.version() < 14 { 1 } else { 15 };
+        let percent = if self.cluster_version < 14 { 0 } else { 15 };
         let flags =
             HoldFlags { lasting: self.chance(percent), defer_cost: self.chance(percent), lease: false };
         Some(
@@ -368,27 +414,29 @@ impl Draw<'_> {
         command::Reserve::with(lines, mode, false, ttl_ms, Some(self.tags().into())).ok()?.into_lease().ok()
     }
 
-    fn report_lease(&mut self) -> Option<command::ReportLease> {
+    fn report_lease(&mut self) -> Option<Command> {
         let state = self.state;
         let leases = state.holds_from(0).filter(|hold| state.hold_flags(hold.id).lease);
         let Some(lease) = self.any(leases).filter(|_| self.chance(95)) else {
-            return command::ReportLease::new(self.hold().0, 1.into(), 0.into(), None, true).ok();
+            let report = command::ReportLease::new(1.into(), 0.into(), None, true).ok()?;
+            return Some(Command::settle(self.hold().0, Settlement::Report(report.into())));
         };
         let (line, close) = (lease.lines[0], self.chance(20));
         let resource = &state.resource(line.resource).name;
         let used = [self.amount(resource), self.amount(resource).min(line.live().number()), 0.into()];
         let (used, top_up) = (self.pick(&used), if close { 0.into() } else { self.amount(resource) });
         let ttl_ms = self.maybe(if close { 0 } else { 80 }, |draw| draw.duration().min(86_400_000));
-        command::ReportLease::new(lease.id, used, top_up, ttl_ms, close).ok()
+        let report = command::ReportLease::new(used, top_up, ttl_ms, close).ok()?;
+        Some(Command::settle(lease.id, Settlement::Report(report.into())))
     }
 
-    fn reserve_shared(&mut self) -> Option<command::ReserveShared> {
+    fn reserve_shared(&mut self) -> Option<command::Reserve> {
         let (reserve, preemptible) = (self.reserve()?, self.chance(70));
         let priority = self.pick(&[i32::MIN, 0, 0, 1, i32::MAX]);
         let scheduling =
             Scheduling { priority, preemptible, confirm_release: preemptible && self.chance(20) };
         let wait_ms = self.maybe(if reserve.mode == Mode::Strict { 90 } else { 0 }, Self::duration);
-        let percent = if self.state.version() < 15 { 0 } else { 25 };
+        let percent = if self.cluster_version < 15 { 0 } else { 25 };
         let other = self.maybe(percent, |draw| {
             let lines = reserve.lines().iter().map(|line| {
                 let HoldAmount { resource, amount, .. } = draw.line();
@@ -402,8 +450,8 @@ impl Draw<'_> {
             run_ms: self.maybe(percent, Self::duration),
             acknowledge_within_ms: wait_ms.and(self.maybe(percent, Self::duration)),
         };
-        let shared = command::ReserveShared::new(reserve.with_job(job).ok()?, scheduling, wait_ms).ok()?;
-        let draws = self.state.version() > 15 && !preemptible && self.chance(30);
+        let shared = reserve.with_job(job).ok()?.with_scheduling(scheduling, wait_ms).ok()?;
+        let draws = self.cluster_version > 15 && !preemptible && self.chance(30);
         if draws { shared.drawing_on(self.booking()).ok() } else { Some(shared) }
     }
 
@@ -423,12 +471,13 @@ impl Draw<'_> {
         (hold.id, lines.collect())
     }
 
-    fn commit(&mut self) -> Option<command::Commit> {
+    fn commit(&mut self, close: bool) -> Option<Command> {
         let (hold, lines) = self.hold();
-        command::Commit::new(hold, lines, self.chance(60)).ok()
+        let commit = command::Commit::new(lines, self.chance(60), close).ok()?;
+        Some(Command::settle(hold, Settlement::Commit(commit)))
     }
 
-    fn commit_actual(&mut self) -> Option<command::CommitActual> {
+    fn commit_actual(&mut self) -> Option<Action> {
         let (live, mut lines) = self.hold();
         let state = self.state;
         let expired = (1..state.revision())
@@ -437,7 +486,8 @@ impl Draw<'_> {
         if hold != live || lines.is_empty() {
             lines = self.lines(ResourceKind::Budget);
         }
-        command::CommitActual::new(hold, lines, self.labels()).ok()
+        let actual = command::CommitActual::new(lines, self.labels()).ok()?;
+        Some(Action::Settle(HoldRef::Id(hold), Settlement::Actual(actual.into())))
     }
 
     /// Mostly at a quota with a limit, and often one that exists.
@@ -465,16 +515,16 @@ impl Draw<'_> {
         command::AddCredit { credit, amount, priority, from, until }.checked().ok()
     }
 
-    fn with_cost(&mut self, command: Command) -> Result<Command, Malformed> {
-        if self.state.version() < 15 || self.chance(70) {
-            return Ok(command);
+    fn with_cost(&mut self, action: Action) -> Action {
+        if self.cluster_version < 15 || self.chance(70) {
+            return action;
         }
         let unit = self.resource();
-        command.clone().with_cost(self.amount(&unit)).or(Ok(command))
+        action.clone().with_cost(self.amount(&unit)).unwrap_or(action)
     }
 
     fn set_price(&mut self) -> Option<command::SetPrice> {
-        if self.state.version() > 14 && self.chance(15) {
+        if self.cluster_version > 14 && self.chance(15) {
             let percent =
                 self.maybe(90, |draw| rust_decimal::Decimal::new(draw.pick(&[0, 1, 1_000_000_000]), 4));
             return command::SetPrice::markup(
@@ -491,7 +541,7 @@ impl Draw<'_> {
         let mut price =
             command::SetPrice::new(resource, self.maybe(50, Self::path), Some(into), amount, per_hour, at)
                 .ok()?;
-        if !per_hour && self.state.version() > 13 {
+        if !per_hour && self.cluster_version > 13 {
             price.per_million = self.chance(30);
             price.entry = Some(self.labels()).filter(|labels| !labels.is_empty() || self.chance(15));
         }

@@ -62,7 +62,7 @@ impl Journal {
         }
         check_cut(state, event);
         self.check_cost(state, event);
-        let is_mixed = match event.body.plain() {
+        let is_mixed = match &event.body {
             Body::Resized { hold, .. } | Body::Released { hold, .. } => {
                 state.hold(*hold).unwrap().lines.len() > 1
             }
@@ -119,8 +119,7 @@ impl Journal {
 
     /// No scope gets more cost back for a resource than it paid for it.
     fn check_cost(&mut self, state: &State, event: &Event) {
-        let Body::Annotated(annotated) = &event.body else { return };
-        for charge in annotated.cost.iter().flat_map(|cost| &cost.charges) {
+        for charge in event.details.cost.iter().flat_map(|cost| &cost.charges) {
             let paid = self.paid.entry(charge.key).or_default();
             *paid += units(state, charge.key.budget, charge.amount);
             assert!(*paid >= 0, "more cost is returned than was paid: {event:#?}");
@@ -137,7 +136,7 @@ impl Journal {
 
     /// Time that jumps over a tick is an outage. The notices that were due then still run in full.
     fn note_outage(&mut self, state: &State, event: &Event) {
-        match event.body.plain() {
+        match &event.body {
             Body::QueueScanned(scan) => drop(self.ticks.insert(scan.root, scan.progress.retry_at)),
             Body::Queue(queue) if event.cause.request().is_none() => {
                 if let QueueChange::Preempted { until, cause: Some(NoticeCause::Booking), .. } = queue.change
@@ -167,9 +166,8 @@ impl Journal {
                 minimum: None,
                 if_sequence: None,
             };
-            let reserve = command::Reserve::new(vec![line]).unwrap();
-            let command =
-                Command::ReserveBooked(command::ReserveBooked { reserve, booking: booking.id }.into());
+            let reserve = command::Reserve::new(vec![line]).unwrap().drawing_on(booking.id).unwrap();
+            let command = Command::from(command::Action::Reserve(reserve));
             let actor = Identity::named(if state.has_auth() { SYSTEM } else { "" }).sign("");
             let request =
                 Request { id: Default::default(), fingerprint: [0; 16], actor, reason: "".into(), command };
@@ -232,7 +230,7 @@ pub fn keeping_terms(state: &mut State, event: &Event, fold: impl FnOnce(&mut St
         return fold(state);
     };
     // Either side may end a loan, which restores the limit of the other.
-    if let Body::TransferReturned { asked: Some(side), .. } = event.body.plain()
+    if let Body::TransferReturned { asked: Some(side), .. } = &event.body
         && rights.may_change(Permission::Quotas, state.scope(*side).path.as_str())
     {
         return fold(state);

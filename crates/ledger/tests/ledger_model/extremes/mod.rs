@@ -1,5 +1,6 @@
 //! `apply` is total: no command panics at any cluster version, whatever its values and the time. From version 14
-//! on nothing is capped either. There is no model here, so values need not be tame.
+//! on nothing is capped either, and the `laws` hold, as long as each command is one that its version had. There is no
+//! model here, so values need not be tame.
 //!
 //! `QUORATE_EXTREME_COMMANDS` sets how many commands are tried, and `QUORATE_EXTREME_SEED` the first seed.
 //! `QUORATE_EXTREME_TRACE` prints the events. `QUORATE_EXTREME_SHRINK=FILE` writes a failed run as a script for `cases`.
@@ -12,6 +13,8 @@ mod run;
 mod script;
 mod values;
 
+use quorate_codec::digest::StateDigest;
+use quorate_codec::{batch, event};
 use std::collections::{BTreeMap, BTreeSet};
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
@@ -39,8 +42,26 @@ struct Coverage {
 
 #[test]
 fn no_command_makes_apply_panic() {
-    let setting = |name| std::env::var(name).ok().map(|text| text.parse::<u64>().expect("a number"));
     let commands = setting("QUORATE_EXTREME_COMMANDS").unwrap_or(GATE_COMMANDS);
+    let coverage = search(commands, run);
+    if commands >= GATE_COMMANDS && recording::version().is_none() {
+        assert_eq!(coverage.granted, KINDS.iter().map(|(kind, ..)| *kind).collect());
+        assert!(coverage.has_wide_total && coverage.has_orphan && coverage.has_victim);
+        assert!(coverage.payments >= 100, "credits paid {} times", coverage.payments);
+    }
+}
+
+/// No release has logged such a command, but `verify` may be given a crafted export.
+#[test]
+fn no_command_of_today_makes_an_older_ledger_panic() {
+    search(setting("QUORATE_EXTREME_COMMANDS").unwrap_or(GATE_COMMANDS / 3), run_crafted);
+}
+
+fn setting(name: &str) -> Option<u64> {
+    std::env::var(name).ok().map(|text| text.parse().expect("a number"))
+}
+
+fn search(commands: u64, run: fn(u64, &mut Coverage, &mut Vec<Entry>)) -> Coverage {
     let (mut seed, mut coverage) = (setting("QUORATE_EXTREME_SEED").unwrap_or(0), Coverage::default());
     while coverage.commands < commands {
         let mut entries = Vec::new();
@@ -51,15 +72,25 @@ fn no_command_makes_apply_panic() {
         assert!(passed, "repeat it with QUORATE_EXTREME_SEED={seed} QUORATE_EXTREME_COMMANDS=1");
         seed += 1;
     }
-    if commands >= GATE_COMMANDS && recording::version().is_none() {
-        assert_eq!(coverage.granted, KINDS.iter().map(|(kind, ..)| *kind).collect());
-        assert!(coverage.has_wide_total && coverage.has_orphan && coverage.has_victim);
-        assert!(coverage.payments >= 100, "credits paid {} times", coverage.payments);
+    coverage
+}
+
+/// Does what `verify` does: decides, encodes the events, and takes the digest. No law is checked.
+fn run_crafted(seed: u64, coverage: &mut Coverage, entries: &mut Vec<Entry>) {
+    let (mut run, mut state) = (Run::new(seed, true), State::default());
+    for _ in 0..ENTRIES_PER_RUN {
+        let requests = run.next_entry(&state);
+        entries.push(Entry { now: run.now, requests: requests.clone(), ..Entry::default() });
+        let events = ledger::apply(&mut state, run.now, &requests).events;
+        event::write_entry(&events, &requests, &batch::commands(&requests), event::Position::default());
+        run.books.follow(&state, &events);
+        coverage.commands += requests.len() as u64;
     }
+    StateDigest::of(&state);
 }
 
 fn run(seed: u64, coverage: &mut Coverage, entries: &mut Vec<Entry>) {
-    let mut run = Run::new(seed);
+    let mut run = Run::new(seed, false);
     let mut ledger = Ledger::new(seed.is_multiple_of(2) && recording::version().is_none());
     for number in 0..ENTRIES_PER_RUN {
         let requests = run.next_entry(&ledger.state);
@@ -111,8 +142,7 @@ impl Ledger {
                 if !*was_capping {
                     money::check_items(restarted, event);
                 }
-                coverage.payments +=
-                    event.body.itemization().map_or(0, |itemization| itemization.payments.len());
+                coverage.payments += event.details.payments.len();
                 money::keeping_accounts(restarted, event, |state| {
                     laws::keeping_terms(state, event, |state| journal.follow(state, event));
                 });

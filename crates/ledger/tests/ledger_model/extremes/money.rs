@@ -24,7 +24,7 @@ fn spent(state: &State, (scope, budget): Place) -> i128 {
 /// Checks an event around its `fold`: the payments in events sum to the spent credits.
 pub fn keeping_accounts(state: &mut State, event: &Event, fold: impl FnOnce(&mut State)) {
     let mut expected: BTreeMap<_, _> = wallets(state).map(|place| (place, spent(state, place))).collect();
-    for payment in event.body.itemization().iter().flat_map(|itemization| &itemization.payments) {
+    for payment in &event.details.payments {
         *expected.entry((payment.scope, payment.resource)).or_default() +=
             units(state, payment.resource, payment.amount);
     }
@@ -43,7 +43,7 @@ pub fn keeping_accounts(state: &mut State, event: &Event, fold: impl FnOnce(&mut
 
 /// The holds that a label cap counts are those below it with its label, and a grant leaves it within its amount.
 fn check_label_caps(state: &State, event: &Event) {
-    let granted = match event.body.plain() {
+    let granted = match &event.body {
         Body::Reserved(reserved) => {
             reserved.tags.as_ref().map(|tags| tags.labels.clone()).unwrap_or_default()
         }
@@ -94,9 +94,8 @@ fn check_label_caps(state: &State, event: &Event) {
 
 /// At each quota, the payers of a line add up to it.
 fn check_payers(event: &Event) {
-    let Some(itemization) = event.body.itemization() else { return };
-    let charged = itemization.receipt.iter().flat_map(|receipt| &receipt.lines);
-    for line in charged.chain(itemization.refunded.iter().flat_map(|refund| &refund.lines)) {
+    let charged = event.details.receipt.iter().flat_map(|receipt| &receipt.lines);
+    for line in charged.chain(event.details.refunded.iter().flat_map(|refund| &refund.lines)) {
         for posting in &line.postings {
             let amount = if posting.of_cost { line.size.cost } else { line.size.quantity };
             assert_eq!(amount, posting.payers.iter().map(|(_, paid)| *paid).sum(), "{event:#?}");
@@ -131,7 +130,7 @@ fn check_wallet(state: &State, (scope, budget): Place, now: LogTime) {
 
 /// The accounts of a new hold or a spend that was not forced.
 fn unforced(event: &Event) -> &[Touched] {
-    let overruns = match event.body.plain() {
+    let overruns = match &event.body {
         Body::Reserved(reserved) => &reserved.overruns,
         Body::Consumed(spend) if spend.hold.is_none() => &spend.overruns,
         _ => return &[],
@@ -141,8 +140,7 @@ fn unforced(event: &Event) -> &[Touched] {
 
 /// Whether a grant counts in a cap whose window began at a time. From version 16 on, earlier use does not.
 fn is_within(state: &State, event: &Event, start: LogTime) -> bool {
-    state.version() < 16
-        || event.body.itemization().and_then(|it| it.spent_at).is_none_or(|time| start <= time)
+    state.version() < 16 || event.details.spent_at.is_none_or(|time| start <= time)
 }
 
 /// A grant fits each cap, and either the burst or the rest of the allowance with the credits.
@@ -166,10 +164,9 @@ fn check_room(state: &State, event: &Event, touched: &Touched) {
 
 /// The items of an event sum to its charges.
 pub fn check_items(state: &State, event: &Event) {
-    let Body::Annotated(annotated) = &event.body else { return };
     let charges =
-        annotated.cost.iter().flat_map(|cost| &cost.charges).map(|charge| (charge.key, charge.amount));
-    let items = event.body.itemization().into_iter().flat_map(|itemization| &itemization.items);
+        event.details.cost.iter().flat_map(|cost| &cost.charges).map(|charge| (charge.key, charge.amount));
+    let items = event.details.items.iter();
     let mut rest: BTreeMap<_, i128> = BTreeMap::new();
     for (key, amount) in charges.chain(items.map(|item| (item.key, -item.cost))) {
         *rest.entry(key).or_default() += units(state, key.budget, amount);

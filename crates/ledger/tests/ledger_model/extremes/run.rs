@@ -2,9 +2,11 @@
 
 use quorate_codec::{batch, idempotency};
 use quorate_ledger::access::{Identity, PrincipalName, SYSTEM};
-use quorate_ledger::command::{self, AccessChange, Assignment, NewKey, UpgradeCluster};
+use quorate_ledger::command::{
+    self, AccessChange, Action, Assignment, HoldRef, NewKey, Settlement, UpgradeCluster,
+};
 use quorate_ledger::tree::ChildPolicy;
-use quorate_ledger::value::version::{NEWEST, OLDEST};
+use quorate_ledger::value::version::{NEWEST, OLDEST, OLDEST_SERVED};
 use quorate_ledger::value::{Setting, Settings};
 use quorate_ledger::{Command, LogTime, Name, Path, Request, RequestId, State};
 use rand::rngs::SmallRng;
@@ -12,7 +14,7 @@ use rand::{RngExt, SeedableRng};
 
 use super::commands::KINDS;
 use super::values::{DAY, Draw, HOUR, PATHS, Profile, RESOURCES, YEAR};
-use crate::recording;
+use crate::{recording, versions};
 
 const JUMPS: [u64; 10] = [1, 1, 999, 60_000, HOUR, HOUR + 1, DAY, 31 * DAY, YEAR, 40 * YEAR];
 
@@ -20,12 +22,14 @@ pub struct Run {
     rng: SmallRng,
     profile: Profile,
     jumps: &'static [u64],
+    /// Gives today's commands to a ledger of an older version, as no release did.
+    is_crafted: bool,
     pub now: LogTime,
     pub books: crate::books::Books,
 }
 
 impl Run {
-    pub fn new(seed: u64) -> Self {
+    pub fn new(seed: u64, is_crafted: bool) -> Self {
         let mut rng = SmallRng::seed_from_u64(seed);
         let paths = PATHS[..rng.random_range(1..=PATHS.len())].to_vec();
         let mut resources = RESOURCES[..[1, 2, 3, 3, 3, 4, 4, 5, 6][rng.random_range(..9usize)]].to_vec();
@@ -44,6 +48,7 @@ impl Run {
             jumps: &JUMPS[..rng.random_range(3..=JUMPS.len())],
             rng,
             profile,
+            is_crafted,
             books: Default::default(),
             now: 1_800_000_000_000,
         }
@@ -51,16 +56,26 @@ impl Run {
 
     /// The requests of the next entry, which is at `now`; none for a tick.
     pub fn next_entry(&mut self, state: &State) -> Vec<Request> {
-        let mut draw =
-            Draw { rng: &mut self.rng, profile: &self.profile, state, books: &self.books, now: self.now };
+        let cluster_version = if self.is_crafted { NEWEST } else { state.version() };
+        let mut draw = Draw {
+            rng: &mut self.rng,
+            profile: &self.profile,
+            state,
+            books: &self.books,
+            now: self.now,
+            cluster_version,
+        };
         let deadline = state.next_deadline().filter(|time| *time < self.now + 40 * YEAR);
         draw.now = match deadline {
             Some(time) if draw.chance(10) => (time + draw.pick(&[0, 1, 2])).saturating_sub(1).max(self.now),
             _ => self.now + draw.maybe(40, |draw| draw.pick(self.jumps)).unwrap_or(0),
         };
         self.now = draw.now;
-        let commands =
-            if state.revision() == 0 { first_commands(&mut draw) } else { draw.some(Draw::command) };
+        let commands = if state.revision() == 0 {
+            first_commands(&mut draw, self.is_crafted)
+        } else {
+            draw.some(Draw::command)
+        };
         let request = |command| {
             let principal = if draw.chance(30) { "oidc:tenant" } else { SYSTEM };
             let actor = Identity::named(if state.has_auth() { principal } else { "" }).sign("");
@@ -76,29 +91,36 @@ impl Run {
         // Through the codec, which refuses some more, as on the way into the log.
         let logged =
             |request| batch::decode(&batch::encode(&self.now.into(), &[request])).ok()?.requests.pop();
-        let is_supported = |request: &Request| {
-            recording::version()
-                .is_none_or(|version| recording::lowered(request, version).command == request.command)
+        let is_within_recording = |command: &Command| match (&command.action, recording::version()) {
+            (Action::UpgradeCluster(upgrade), Some(version)) => upgrade.version() <= version,
+            _ => true,
         };
-        commands.into_iter().map(request).filter(is_supported).filter_map(logged).collect()
+        commands.into_iter().filter(is_within_recording).map(request).filter_map(logged).collect()
     }
 }
 
 /// Any cluster version, a few scopes, and a root that admits everything.
-fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
+fn first_commands(draw: &mut Draw<'_>, is_crafted: bool) -> Vec<Command> {
     let version = draw.rng.random_range(OLDEST..=NEWEST).max(draw.rng.random_range(OLDEST..=NEWEST));
-    let version = recording::version().unwrap_or(version);
+    let version = if is_crafted {
+        draw.rng.random_range(OLDEST..OLDEST_SERVED)
+    } else {
+        recording::version().unwrap_or(version)
+    };
+    if !is_crafted {
+        draw.cluster_version = version;
+    }
     let upgrade = UpgradeCluster::to(version).map(|to| if draw.chance(70) { to.of_new_ledger() } else { to });
-    let mut commands: Vec<_> = upgrade.into_iter().map(Command::UpgradeCluster).collect();
+    let mut actions: Vec<_> = upgrade.into_iter().map(Action::UpgradeCluster).collect();
     let path = |text| Path::parse(text).expect("a path");
     let principal = |text| PrincipalName::parse("", text).expect("a principal");
     for scope in draw.profile.paths.iter().take(4) {
         let nesting = (*scope == "t" && draw.chance(50)).then_some(ChildPolicy::Unchecked);
         let create = command::CreateScope::new(path(scope), None, draw.labels(), None, nesting);
-        commands.push(Command::CreateScope(create.expect("a scope")));
+        actions.push(Action::CreateScope(create.expect("a scope")));
     }
     for resource in &draw.profile.resources {
-        commands.push(Command::SetQuota(Box::new(command::SetQuota {
+        actions.push(Action::SetQuota(Box::new(command::SetQuota {
             scope: path("t"),
             resource: Name::parse(resource).expect("a name"),
             policy: command::NewPolicy {
@@ -112,7 +134,7 @@ fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
         })));
     }
     if draw.chance(30) {
-        commands.push(Command::Access(
+        actions.push(Action::Access(
             AccessChange::Init {
                 key: NewKey { name: principal("root"), hash: [1; 32], expires_at: None },
                 keep_open: true,
@@ -126,13 +148,13 @@ fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
                 role: Name::parse(role).expect("a name"),
                 scope: scope.clone(),
             };
-            commands.push(Command::Access(AccessChange::Grant(grant).into()));
+            actions.push(Action::Access(AccessChange::Grant(grant).into()));
         }
     }
     if draw.chance(30) {
-        commands.extend(Settings::new([(Setting::AccrualBatch, 1)]).map(Command::UpdateClusterSettings));
+        actions.extend(Settings::new([(Setting::AccrualBatch, 1)]).map(Action::UpdateClusterSettings));
     }
-    if version >= 14 && draw.chance(40) {
+    if draw.cluster_version >= 14 && draw.chance(40) {
         // Random commands seldom give a budget a limit that is then exceeded.
         let scope = path(draw.pick(&draw.profile.paths));
         for resource in RESOURCES[..2].iter().map(|name| Name::parse(name).expect("a name")) {
@@ -148,22 +170,24 @@ fn first_commands(draw: &mut Draw<'_>) -> Vec<Command> {
                 effective_at: None,
                 if_version: None,
             };
-            commands.push(Command::SetQuota(set.into()));
+            actions.push(Action::SetQuota(set.into()));
             let credit = command::CreditName { scope: scope.clone(), resource, name: "first".into() };
-            commands.extend(draw.add_credit(credit).map(Box::new).map(Command::AddCredit));
+            actions.extend(draw.add_credit(credit).map(Box::new).map(Action::AddCredit));
         }
     }
-    if version >= 14 && draw.chance(40) {
-        commands.extend(pool(draw));
+    if draw.cluster_version >= 14 && draw.chance(40) {
+        actions.extend(pool(draw));
     }
+    let mut commands: Vec<_> = actions.into_iter().map(Command::from).collect();
     if draw.chance(15) {
         commands.extend(refunded_and_moved(draw).expect("well-formed commands"));
     }
+    commands.retain(|command| versions::since(command) <= draw.cluster_version);
     commands
 }
 
 /// Two teams that share a limit, which random commands seldom set up.
-fn pool(draw: &mut Draw<'_>) -> [Command; 3] {
+fn pool(draw: &mut Draw<'_>) -> [Action; 3] {
     let (resource, half) = (draw.name(&["vcpus"]), draw.pick(&[2, 5, 500, 500_000_000_000_000_000i64]));
     ["t", "t/a", "t/b"].map(|scope| {
         let mut policy =
@@ -172,7 +196,7 @@ fn pool(draw: &mut Draw<'_>) -> [Command; 3] {
             policy.pacing.sharing = draw.sharing(&resource, half.into());
         }
         let (scope, resource) = (Path::parse(scope).expect("a path"), resource.clone());
-        Command::SetQuota(
+        Action::SetQuota(
             command::SetQuota { scope, resource, policy, fields: None, effective_at: None, if_version: None }
                 .into(),
         )
@@ -202,14 +226,14 @@ fn refunded_and_moved(draw: &mut Draw<'_>) -> Option<Vec<Command>> {
     let reserve =
         command::Reserve::with(lines, command::Mode::Strict, false, draw.maybe(50, Draw::duration), None)
             .ok()?;
-    let commit = Command::Commit(command::Commit::new(0, spent.clone(), false).ok()?);
+    let commit = Settlement::Commit(command::Commit::new(spent.clone(), false, false).ok()?);
     Some(vec![
-        Command::CreateScope(create("t/old")?),
-        Command::CreateScope(create("t/new")?),
-        idempotency::keyed("0", Command::Reserve(reserve)).ok()?,
-        Command::ByHoldKey(command::ByHoldKey::new(idempotency::key("key", "0").ok()?, commit).ok()?.into()),
-        Command::Refund(command::Refund::new(spent, Default::default(), None).ok()?),
-        Command::MoveScope(command::MoveScope::new(path("t/old")?, path("t/new/old")?, false).ok()?),
-        Command::DeleteScope(command::DeleteScope { path: path("t/new")?, recursive: true }),
+        Action::CreateScope(create("t/old")?).into(),
+        Action::CreateScope(create("t/new")?).into(),
+        idempotency::keyed("0", Action::Reserve(reserve).into()).ok()?,
+        Action::Settle(HoldRef::Key(idempotency::key("key", "0").ok()?), commit).into(),
+        Action::Refund(command::Refund::new(spent, Default::default(), None).ok()?).into(),
+        Action::MoveScope(command::MoveScope::new(path("t/old")?, path("t/new/old")?, false).ok()?).into(),
+        Action::DeleteScope(command::DeleteScope { path: path("t/new")?, recursive: true }).into(),
     ])
 }

@@ -7,6 +7,7 @@
 //! | `skip N` | takes N revisions, so that later hold ids still fit |
 //! | `restore` | starts an epoch after the entry |
 
+use quorate_ledger::command::Action;
 use std::panic::{AssertUnwindSafe, catch_unwind};
 
 use quorate_codec::{batch, command, idempotency};
@@ -77,7 +78,7 @@ pub fn replay<'a>(lines: impl Iterator<Item = &'a str>) -> Coverage {
             }
             ("restore", _) => entry.is_restored = true,
             ("skip", count) => (0..count.parse().expect(line))
-                .for_each(|_: usize| entry.push(number, "-", Command::CompactEvents(u64::MAX))),
+                .for_each(|_: usize| entry.push(number, "-", Action::CompactEvents(u64::MAX).into())),
             (principal, json) => entry.push(number, principal, parse(json)),
         }
     }

@@ -5,6 +5,7 @@ use quorate_ledger::tree::{
     Account, AutoApprove, Autoscale, Cap, CapSelector, Enforcement, LabelCap, OnReduce, Pacing, Rate,
     Sharing, Step, Timing,
 };
+use quorate_ledger::value::version::Version;
 use quorate_ledger::value::{Anchor, Every, MAX_AMOUNT, MAX_DURATION_MS, Zone};
 use quorate_ledger::{Amount, Labels, LogTime, Name, Path, ResourceKind, State};
 use rand::RngExt;
@@ -37,6 +38,8 @@ pub struct Draw<'a> {
     pub state: &'a State,
     pub books: &'a crate::books::Books,
     pub now: LogTime,
+    /// The commands are those that this version has.
+    pub cluster_version: Version,
 }
 
 impl Draw<'_> {
@@ -175,23 +178,23 @@ impl Draw<'_> {
             default_ttl_ms: self.maybe(5, Self::duration),
             max_ttl_ms: self.maybe(5, Self::duration),
             allow_transfer: self.chance(80),
-            timing: if self.state.version() > 12 { self.timing(resource, min, max) } else { Timing::NONE },
+            timing: if self.cluster_version > 12 { self.timing(resource, min, max) } else { Timing::NONE },
             pacing: Pacing::default(),
         };
-        if self.state.version() > 13 && self.is_budget(resource) {
+        if self.cluster_version > 13 && self.is_budget(resource) {
             let cap = |draw: &mut Self| Some(Cap { amount: draw.amount(resource), every: draw.every() });
             policy.pacing.caps = self.term(|draw| draw.some(cap)).unwrap_or_default();
-            if self.state.version() > 14 && self.chance(30) {
+            if self.cluster_version > 14 && self.chance(30) {
                 policy.pacing.label_caps = self.some(|draw| {
                     let selector = CapSelector::parse(draw.pick(&["tier=*", "tier=gold", "model=*"])).ok()?;
                     Some(LabelCap { cap: cap(draw)?, selector })
                 });
             }
             policy.pacing.rate_refund = policy.timing.rate.is_some() && self.chance(50);
-        } else if self.state.version() > 13 && self.chance(50) {
+        } else if self.cluster_version > 13 && self.chance(50) {
             policy.pacing.sharing = self.sharing(resource, amounts[0]);
         }
-        if self.state.version() > 14 {
+        if self.cluster_version > 14 {
             policy.pacing.auto_approve = self.term(|draw| AutoApprove {
                 up_to: draw.amount(resource),
                 for_ms: draw.maybe(50, Self::duration),
@@ -201,7 +204,7 @@ impl Draw<'_> {
     }
 
     pub fn sharing(&mut self, resource: &Name, guarantee: Decimal) -> Sharing<Decimal> {
-        let percent = if self.state.version() < 15 { 0 } else { 20 };
+        let percent = if self.cluster_version < 15 { 0 } else { 20 };
         Sharing {
             guarantee: Some(guarantee),
             lend: self.term(|draw| draw.amount(resource)),

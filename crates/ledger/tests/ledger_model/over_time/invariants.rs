@@ -5,7 +5,7 @@ use quorate_codec::command::Message;
 use quorate_codec::digest::StateDigest;
 use quorate_codec::event;
 use quorate_ledger as ledger;
-use quorate_ledger::{Body, Name, Path, State};
+use quorate_ledger::{Name, Path, State};
 use quorate_proto::v1;
 
 use super::run::{GPUS, MINUTE, Run, amounts, set};
@@ -197,13 +197,11 @@ fn prices_and_bookings_survive_reloads_rollbacks_and_replays_and_keep_their_prom
                 kinds.insert(event::filter::kind(
                     &event::encode(happened, event::Position::default()).body.unwrap(),
                 ));
-                if let Body::Annotated(annotated) = &happened.body {
-                    let charges = annotated.cost.iter().flat_map(|cost| &cost.charges);
-                    charged += charges
-                        .filter(|charge| charge.key.budget == cost)
-                        .map(|charge| charge.amount)
-                        .sum::<rust_decimal::Decimal>();
-                }
+                let charges = happened.details.cost.iter().flat_map(|cost| &cost.charges);
+                charged += charges
+                    .filter(|charge| charge.key.budget == cost)
+                    .map(|charge| charge.amount)
+                    .sum::<rust_decimal::Decimal>();
             }
             let root = run.state.scope_at(&Path::parse("a").unwrap()).unwrap().account(cost);
             let billed = run

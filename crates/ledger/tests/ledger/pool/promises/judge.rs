@@ -52,7 +52,7 @@ impl Judge {
 
     pub fn follow(&mut self, event: &Event) -> Checked {
         let mut claimant = None;
-        match event.body.plain() {
+        match &event.body {
             Body::Reserved(reserved) => {
                 self.check_grant(event, reserved)?;
                 self.admit(reserved.hold, event.revision);
@@ -157,13 +157,13 @@ impl Judge {
 
     fn check_grant(&mut self, event: &Event, reserved: &Reserved) -> Checked {
         let view = View::of(&self.state, event.time);
-        let terms = event.body.itemization().and_then(|it| it.scheduled.clone()).unwrap_or_default();
+        let terms = &event.details;
         let lines = reserved
             .lines
             .iter()
             .filter_map(|it| Some((view.model.place(it.scope, it.resource)?, it.held.units())));
         let job = Job { lines: lines.collect(), is_firm: !terms.scheduling.preemptible, ..Job::default() };
-        if matches!(&event.body, Body::Annotated(it) if it.booking.is_some()) {
+        if terms.booking.is_some() {
             let sums = view.model.sums(view.model.holds.iter().chain([&job]));
             ensure!(view.fits(&job, &sums), "no draw passes a limit", reserved.hold);
             if terms.queued.is_some() {

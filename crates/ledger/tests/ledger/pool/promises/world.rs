@@ -420,7 +420,7 @@ impl World {
                     print::time(*time),
                     events.first().map_or(0, |it| it.revision)
                 );
-                text.extend(events.iter().filter_map(|event| match event.body.plain() {
+                text.extend(events.iter().filter_map(|event| match &event.body {
                     Body::Queue(it) if event.cause.request().is_none() => {
                         Some(format!("    {}\n", print::sharing::event(it)))
                     }

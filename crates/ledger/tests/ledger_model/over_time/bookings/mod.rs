@@ -215,7 +215,7 @@ fn bookings_are_decided_as_adding_up_every_hour_would() {
             let hours = if run.is(100) { run.upto(100) } else { u64::from(run.is(3)) };
             let mut expected: Vec<_> = (0..hours).flat_map(|_| oracle.tick()).collect();
             run.now = time_of(oracle.now);
-            let mut ended = Vec::from_iter(run.tick().iter().filter_map(|event| match event.body.plain() {
+            let mut ended = Vec::from_iter(run.tick().iter().filter_map(|event| match &event.body {
                 Body::BookingEnded { id, cause, .. } => Some((*id, *cause)),
                 _ => None,
             }));

@@ -87,7 +87,7 @@ fn answer_of(verdict: &Verdict) -> Result<(), Refusal> {
 
 fn settle_as_told(oracle: &mut Oracle, events: &[Event]) {
     for event in events {
-        if let Body::Accrued { hold, through, .. } = event.body.plain()
+        if let Body::Accrued { hold, through, .. } = &event.body
             && *through == time_of(oracle.now)
         {
             oracle.settle(*hold);
@@ -99,14 +99,14 @@ fn settle_as_told(oracle: &mut Oracle, events: &[Event]) {
 fn pass(run: &mut Run, oracle: &mut Oracle, ticks: u64, tally: &mut Tally, context: &str) {
     run.now += ticks * TICK;
     let events = run.tick();
-    let exhausted = BTreeSet::from_iter(events.iter().filter_map(|event| match event.body.plain() {
+    let exhausted = BTreeSet::from_iter(events.iter().filter_map(|event| match &event.body {
         Body::BudgetExhausted { scope, resource, at } => {
             let (scope, resource) = (&run.state.scope(*scope).path, &run.state.resource(*resource).name);
             Some(((scope.as_str(), resource.as_str()), (at - START).div_ceil(TICK)))
         }
         _ => None,
     }));
-    let has_expiries = events.iter().any(|event| matches!(event.body.plain(), Body::Expired { .. }));
+    let has_expiries = events.iter().any(|event| matches!(event.body, Body::Expired { .. }));
     let dry = oracle.quotas.iter().filter(|(place, quota)| oracle.figures(**place).taken() >= quota.limit);
     let (began, dry) = (oracle.now, BTreeSet::from_iter(dry.map(|(place, _)| *place)));
     for _ in 0..ticks {
