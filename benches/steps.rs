@@ -28,7 +28,7 @@ use quorate_engine::raft::types::{Entry, LogId};
 use quorate_engine::raft::{Payload, StateMachine};
 use quorate_engine::replica::Replica as Applied;
 use quorate_engine::replica::decide::decide;
-use quorate_ledger::command::{CreateScope, Line, NewLimit, NewPolicy, Reserve, SetQuota};
+use quorate_ledger::command::{Action, CreateScope, Line, NewLimit, NewPolicy, Reserve, SetQuota};
 use quorate_ledger::{Command, Name, Path, RequestId, Stamp, State};
 use quorate_node::journal;
 use quorate_store::Store as _;
@@ -108,7 +108,7 @@ impl Entries {
             let scope = users[number * 7_919 % USERS].clone();
             let resource = resource.clone();
             let line = Line { scope, resource, amount: 1.into(), minimum: None, if_sequence: None };
-            Command::Reserve(Reserve::new(vec![line]).expect("a reservation"))
+            Action::Reserve(Reserve::new(vec![line]).expect("a reservation")).into()
         };
         let reservations =
             (0..count).map(|entry| payload((0..COMMANDS).map(|at| reserve(entry + at)).collect()));
@@ -120,7 +120,7 @@ impl Entries {
         for entry in &self.reservations {
             count(&mut time, || {
                 let payload = batch::unpack(entry).expect("a payload");
-                let mut reader = batch::Reader::open(&payload, None).expect("an entry");
+                let mut reader = batch::Reader::open(&payload).expect("an entry");
                 while reader.go_on().expect("a part of it") {}
             });
         }
@@ -136,7 +136,7 @@ impl Entries {
             }
             count(&mut time, || {
                 let payload = batch::unpack(entry).expect("a payload");
-                let reader = batch::Reader::open(&payload, None).expect("an entry");
+                let reader = batch::Reader::open(&payload).expect("an entry");
                 let position = Position { term: 1, index };
                 drop(decide(&mut state, NOW_MS.into(), reader, position).expect("all of it"));
             });
@@ -183,5 +183,5 @@ fn with_quota(scope: Path, resource: &Name) -> [Command; 2] {
         effective_at: None,
         if_version: None,
     };
-    [Command::CreateScope(create.expect("a scope")), Command::SetQuota(Box::new(quota))]
+    [Action::CreateScope(create.expect("a scope")).into(), Action::SetQuota(Box::new(quota)).into()]
 }

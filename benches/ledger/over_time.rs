@@ -69,7 +69,7 @@ impl Ledger {
         let stamp = Stamp::from(self.now);
         let bytes = batch::encode(&stamp, &requests);
         let began = processor_time();
-        let reader = batch::Reader::open(&bytes, None).expect("it was just written");
+        let reader = batch::Reader::open(&bytes).expect("it was just written");
         let decided =
             decide(&mut self.state, stamp, reader, Position::default()).expect("it was just written");
         let taken = processor_time() - began;

@@ -4,7 +4,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_ledger::apply::apply;
-use quorate_ledger::command::{CreateScope, Line, Mode, NewLimit, NewPolicy, Release, Reserve, SetQuota};
+use quorate_ledger::command::{Action, CreateScope, Line, Mode, NewLimit, NewPolicy, Reserve, SetQuota};
 use quorate_ledger::tree::ChildPolicy;
 use quorate_ledger::value::CAPACITY;
 use quorate_ledger::{Applied, Command, Granted, Name, Path, Request, RequestId, State};
@@ -61,8 +61,8 @@ impl Tree {
             effective_at: None,
             if_version: None,
         };
-        let requests = [Command::CreateScope(create), Command::SetQuota(Box::new(quota))]
-            .map(|command| self.request(command));
+        let requests = [Action::CreateScope(create), Action::SetQuota(Box::new(quota))]
+            .map(|action| self.request(action.into()));
         let (taken, _) = self.apply(&requests, |applied| {
             assert!(applied.outcomes.iter().all(|outcome| outcome.verdict.is_ok()), "the tree grows");
         });
@@ -103,7 +103,7 @@ impl Tree {
         let mut taken = Duration::ZERO;
         for holds in holds.chunks(ENTRY) {
             let requests: Vec<Request> =
-                holds.iter().map(|hold| self.request(Command::Release(Release::all(*hold)))).collect();
+                holds.iter().map(|hold| self.request(Command::release(*hold))).collect();
             let (entry, ()) = self.apply(&requests, |applied| {
                 assert!(applied.outcomes.iter().all(|outcome| outcome.verdict.is_ok()), "it is released");
             });
@@ -155,7 +155,7 @@ impl Tree {
             if_sequence: None,
         };
         let reserve = Reserve::with(vec![line], Mode::Strict, false, Some(3_600_000), None);
-        self.request(Command::Reserve(reserve.expect("a reservation")))
+        self.request(Action::Reserve(reserve.expect("a reservation")).into())
     }
 
     /// SplitMix64: a known sequence, the same in every run.

@@ -1,6 +1,7 @@
 //! Makes the kept inputs: sequences that lead to many different things, what they encode to, and a
 //! few inputs written by hand. The same every time.
 
+use quorate_ledger::command::Action;
 use std::collections::BTreeSet;
 use std::fs;
 
@@ -118,7 +119,8 @@ fn the_kept_sequences_and_commands_reach_keys_grants_and_roles() {
     let commands: Vec<Command> = corpus("command").iter().filter_map(decode).collect();
     for name in changes {
         assert!(seen.contains(&format!("AccessChanged {name}")), "no kept sequence leads to {name}");
-        let is_it = |command: &Command| matches!(command, Command::Access(change) if change.name() == name);
+        let is_it =
+            |command: &Command| matches!(&command.action, Action::Access(change) if change.name() == name);
         assert!(commands.iter().any(is_it), "no kept command is {name}");
     }
 }
@@ -444,16 +446,11 @@ fn commands(sequences: &[Vec<u8>]) -> Vec<Vec<u8>> {
     for bytes in each(sequences, |sequence| sequence.batches.clone()) {
         let requests = batch::decode(&bytes).expect("a batch").requests;
         for command in requests.into_iter().map(|request| request.command) {
-            let name = match &command {
-                Command::Access(change) => change.name(),
-                Command::Automation(change) => change.name(),
-                command => command.name(),
-            };
-            if !seen.insert((name, format!("{command:?}").len() / 20)) {
+            if !seen.insert((command.action.verb(), format!("{command:?}").len() / 20)) {
                 continue;
             }
-            inputs.push(match &command {
-                Command::Batch(batch) => {
+            inputs.push(match &command.action {
+                Action::Batch(batch) => {
                     let one = |command| v1::BatchCommand { tag: 0, command: Some(command::encode(command)) };
                     let commands = batch.commands().iter().map(one).collect();
                     let request_id = request.clone();
@@ -463,8 +460,10 @@ fn commands(sequences: &[Vec<u8>]) -> Vec<Vec<u8>> {
                             .encode_to_vec(),
                     )
                 }
-                Command::ApplyPlan(plan) => of_kind(2, quorate_codec::plan::encode(plan).encode_to_vec()),
-                command => one_command(command::encode(command)),
+                Action::ApplyPlan(plan) if !plan.prune => {
+                    of_kind(2, quorate_codec::plan::encode(plan).encode_to_vec())
+                }
+                _ => one_command(command::encode(&command)),
             });
         }
     }

@@ -5,6 +5,7 @@ use quorate::proto::v1;
 use quorate_codec::batch::fingerprint;
 use quorate_codec::command::Message;
 use quorate_codec::{command, plan};
+use quorate_ledger::command::{Action, MAX_BATCH};
 use quorate_ledger::{Command, Malformed};
 
 use super::{kind, seen};
@@ -56,8 +57,8 @@ fn batch(bytes: &[u8]) {
         return;
     };
     if let Some(decoded) = understood(command::decode_batch(message.commands)) {
-        let Command::Batch(batch) = &decoded else {
-            panic!("a batch is decoded to {}", decoded.name());
+        let Action::Batch(batch) = &decoded.action else {
+            panic!("a batch is decoded to {}", decoded.action.verb());
         };
         seen::note(format!("a batch of {}", batch.commands().len()));
         batch.commands().iter().for_each(check);
@@ -71,16 +72,16 @@ fn document(bytes: &[u8]) {
     let Ok(message) = v1::Plan::decode(bytes) else {
         return;
     };
-    let Some(decoded) = understood(plan::decode(message)) else {
+    let Some(decoded) = understood(plan::decode(message, false, MAX_BATCH)) else {
         return;
     };
     let encoded = plan::encode(&decoded);
     seen::understood("plan", &encoded.encode_to_vec());
-    let again = plan::decode(encoded).expect("what was encoded can be decoded");
+    let again = plan::decode(encoded, false, MAX_BATCH).expect("what was encoded can be decoded");
     assert_eq!(again, decoded, "a plan means something else when it is encoded again");
     let message =
         Message::ApplyPlan(v1::ApplyPlanRequest { plan: Some(plan::encode(&decoded)), ..Default::default() });
-    assert_eq!(command::decode(message), Ok(Command::ApplyPlan(decoded)));
+    assert_eq!(command::decode(message), Ok(Action::ApplyPlan(decoded.into()).into()));
 }
 
 /// Bad input is told by the field it is in.

@@ -4,6 +4,7 @@
 use prost::Message as _;
 use quorate_cli as cli;
 use quorate_codec::plan;
+use quorate_ledger::command::MAX_BATCH;
 
 use super::{kind, seen};
 
@@ -33,7 +34,7 @@ fn check_plan(text: &str) {
     let written = cli::plan_to_document(&message).expect("a plan can be written");
     let again = cli::plan_from_document(&written);
     assert_eq!(again.as_ref(), Ok(&message), "a plan is written as another: {written}");
-    match plan::decode(message) {
+    match plan::decode(message, false, MAX_BATCH) {
         Ok(plan) => seen::understood("plan", &plan::encode(&plan).encode_to_vec()),
         Err(problem) => seen::note(seen::problem(&problem)),
     }

@@ -93,20 +93,21 @@ pub fn note(event: &Event) {
     for touched in &event.touched {
         let ended = |clock: Option<Clock>| clock.map(|clock| clock.ended);
         let clocks = (ended(touched.clocks.grace), ended(touched.clocks.burst));
-        seen::note(format!("{} {clocks:?}", seen::variant(event.body.plain())));
+        seen::note(format!("{} {clocks:?}", seen::variant(&event.body)));
     }
-    let body = seen::variant(event.body.plain());
-    if let Body::Annotated(annotated) = &event.body {
-        seen::note(format!("{body} annotated {} {}", annotated.cost.is_some(), annotated.booking.is_some()));
+    let body = seen::variant(&event.body);
+    let details = &event.details;
+    if !details.is_empty() {
+        seen::note(format!("{body} annotated {} {}", details.cost.is_some(), details.booking.is_some()));
     }
-    if let Some(itemization) = event.body.itemization() {
+    if details.is_itemized() || details.has_hold_terms() || details.exceptions.is_some() {
         seen::note(format!(
             "{body} actual {} paid {}",
-            itemization.actual_of.is_some(),
-            !itemization.payments.is_empty()
+            details.actual_of.is_some(),
+            !details.payments.is_empty()
         ));
     }
-    seen::note(match event.body.plain() {
+    seen::note(match &event.body {
         Body::AccessChanged(change) => format!("{body} {}", change.name()),
         Body::Automation(automation) => format!("{} {}", seen::variant(automation), detail(automation)),
         Body::ScopeCreated { .. } if matches!(event.cause, Cause::Time) => format!("{body} by a rule"),

@@ -3,8 +3,7 @@
 use std::sync::Arc;
 
 use quorate_ledger::access::{Identity, Permissions, PrincipalName, credential_of};
-use quorate_ledger::command::Plan;
-use quorate_ledger::command::{AccessChange, Assignment, NewKey, PlanWithGrants};
+use quorate_ledger::command::{AccessChange, Action, Assignment, NewKey, Plan};
 use quorate_ledger::{Command, LogTime, State};
 
 use super::source::Source;
@@ -24,7 +23,7 @@ pub fn furniture() -> Vec<Command> {
         AccessChange::CreateKey(key(1), name("admin"), Some(path("a"))),
         AccessChange::CreateKey(key(2), name("consumer"), Some(path("a/x"))),
     ];
-    changes.map(|change| Command::Access(Box::new(change))).into()
+    changes.map(|change| Action::Access(Box::new(change)).into()).into()
 }
 
 /// Of somebody whose token is current, if it has one.
@@ -62,9 +61,9 @@ pub fn command(source: &mut Source<'_>, now: LogTime) -> Option<Command> {
             AccessChange::PutRole(grant.role, Permissions::from_bits(bits)?)
         }
         8 => AccessChange::DeleteRole(grant.role),
-        _ => return PlanWithGrants::command(Command::ApplyPlan(Plan::default()), vec![grant]).ok(),
+        _ => return Some(Action::ApplyPlan(Plan { grants: vec![grant], ..Plan::default() }.into()).into()),
     };
-    Some(Command::Access(Box::new(change)))
+    Some(Action::Access(Box::new(change)).into())
 }
 
 fn principal(text: &str) -> PrincipalName {

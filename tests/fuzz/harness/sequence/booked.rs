@@ -10,7 +10,7 @@ use super::exact::Exact;
 
 /// A new or extended booking, and a new hold that is neither forced nor drawn, fit beside all bookings. The event is folded.
 pub fn check(state: &State, event: &Event) {
-    let (lines, windows) = match event.body.plain() {
+    let (lines, windows) = match &event.body {
         Body::BookingCreated { lines, windows, .. } => (lines, windows.clone()),
         Body::BookingExtended { lines, window, previous_end, .. } => {
             (lines, vec![Window { start: *previous_end, end: window.end }])

@@ -22,7 +22,7 @@ use quorate_codec::event::Position;
 use quorate_codec::{event, local, rows, view};
 use quorate_ledger::access::Identity;
 use quorate_ledger::automation::EntryKey;
-use quorate_ledger::command::Mode;
+use quorate_ledger::command::{Action, Mode, Settlement};
 use quorate_ledger::event::AutomationEvent;
 use quorate_ledger::event::{Overrun, OverrunReason, Touched};
 use quorate_ledger::hold::HoldLine;
@@ -103,7 +103,7 @@ impl Follower {
         assert!(late.is_none() || !requests.is_empty(), "a clock was not told that it has ended");
         let left = state.next_deadline().filter(|deadline| *deadline <= now && Some(*deadline) != late);
         // A command, an expiry or a scaled limit can make an accrual due, or run a budget dry: the next entry tells that.
-        let expired = applied.events.iter().any(|event| matches!(event.body.plain(), Body::Expired { .. }));
+        let expired = applied.events.iter().any(|event| matches!(event.body, Body::Expired { .. }));
         let scaled = applied.events.iter().any(is_scaling);
         let may_accrue =
             state.prices_from(None).next().is_some() && (expired || scaled || !requests.is_empty());
@@ -113,7 +113,7 @@ impl Follower {
         assert_eq!(state.next_deadline(), self.by_events.next_deadline(), "a deadline was moved");
         self.check_counters(state);
         let is_forced = requests.iter().any(|request| asks_for_force(&request.command));
-        let may_cut = |event: &Event| matches!(event.body.plain(), Body::QuotaSet { scheduled, .. } if is_forced || scheduled.is_some());
+        let may_cut = |event: &Event| matches!(event.body, Body::QuotaSet { scheduled, .. } if is_forced || scheduled.is_some());
         self.has_cut |= state.version() >= 14 && applied.events.iter().any(may_cut);
         self.has_cut |= state.version() >= 14 && applied.events.iter().any(drops_limit) && had_periods;
         if !self.has_cut {
@@ -163,7 +163,7 @@ impl Follower {
         self.by_events.evolve(event);
         self.spent.follow(&self.by_events, event, &before, &lines(&self.by_events));
         grown.iter().for_each(|(touched, before)| check_meter(&self.by_events, event, touched, before));
-        for payment in event.body.itemization().iter().flat_map(|itemization| &itemization.payments) {
+        for payment in &event.details.payments {
             *self.paid.entry((payment.scope, payment.resource)).or_default() += payment.amount.exact();
         }
         booked::check(&self.by_events, event);
@@ -277,7 +277,7 @@ fn accounts(state: &State) -> impl Iterator<Item = (&Scope, &Account)> {
 
 /// The limits around it become neighbours, and were never compared if it had another period.
 fn drops_limit(event: &Event) -> bool {
-    match event.body.plain() {
+    match &event.body {
         Body::QuotaSet { policy, .. } => policy.limit == Limit::Inherit,
         body => matches!(body, Body::QuotaDeleted { .. }),
     }
@@ -285,7 +285,7 @@ fn drops_limit(event: &Event) -> bool {
 
 /// Whether it is a change of an autoscaled quota that nobody asked for.
 fn is_scaling(event: &Event) -> bool {
-    matches!((&event.cause, event.body.plain()), (Cause::Time, Body::QuotaSet { policy, .. }) if policy.autoscale().is_some())
+    matches!((&event.cause, &event.body), (Cause::Time, Body::QuotaSet { policy, .. }) if policy.autoscale().is_some())
 }
 
 /// Whether autoscaling or an alert made it.
@@ -302,7 +302,7 @@ pub fn is_scaling_or_crossing(event: &Event) -> bool {
 
 /// The hold that an event is about.
 fn hold_of(event: &Event) -> Option<u64> {
-    match event.body.plain() {
+    match &event.body {
         Body::Reserved(reserved) => Some(reserved.hold),
         Body::Consumed(spend) => spend.hold,
         Body::Committed { hold, .. }
@@ -349,15 +349,13 @@ fn check_outcomes(state: &State, before: u64, requests: &[Request], applied: &Ap
 }
 
 fn asks_for_force(command: &Command) -> bool {
-    match command {
-        Command::Reserve(reserve) => reserve.mode == Mode::Force,
-        Command::ReserveBooked(booked) => booked.reserve.mode == Mode::Force,
-        Command::ReserveShared(shared) => shared.reserve.mode == Mode::Force,
-        Command::Consume(consume) => consume.force,
-        Command::MoveScope(moved) => moved.force,
-        Command::Batch(batch) => batch.commands().iter().any(asks_for_force),
-        command => matches!(command, Command::Forced(_) | Command::CommitActual(_)),
-    }
+    command.parts().iter().any(|part| match &part.action {
+        Action::Reserve(reserve) => reserve.mode == Mode::Force,
+        Action::Consume(consume) => consume.force,
+        Action::MoveScope(moved) => moved.force,
+        Action::Settle(_, Settlement::Actual(_)) => true,
+        _ => part.force,
+    })
 }
 
 /// What an event says of an account follows from the account before it.
@@ -378,10 +376,7 @@ fn check_touched(event: &Event, touched: &Touched, before: Option<&Account>) {
 /// Whether an account grows, and not by the cost of a hold that is live before the event.
 fn takes_more(before: &State, event: &Event, touched: &Touched) -> bool {
     let is_cost = hold_of(event).filter(|hold| before.hold(*hold).is_some()).is_some_and(|hold| {
-        let after = match &event.body {
-            Body::Annotated(annotated) => annotated.cost.as_ref().and_then(|cost| cost.billing.as_ref()),
-            _ => None,
-        };
+        let after = event.details.cost.as_ref().and_then(|cost| cost.billing.as_ref());
         let billed = before.billing(hold).into_iter().chain(after).flat_map(|billing| &billing.lines);
         let mut keys = billed.map(|line| line.key).chain(charges(event).iter().map(|charge| charge.key));
         keys.any(|key| key.budget == touched.resource && before.is_within(key.scope, touched.scope))
@@ -394,7 +389,7 @@ fn check_limit(state: &State, event: &Event, touched: &Touched, before: &Account
     let Some(quota) = before.quota.as_ref() else {
         return;
     };
-    let is_actual = event.body.itemization().is_some_and(|itemization| itemization.actual_of.is_some());
+    let is_actual = event.details.actual_of.is_some();
     assert!(quota.lock.is_none() || is_actual, "something grows under a lock: {event:?}");
     let standing = state.standing(touched.scope, before, event.time);
     let moves_no_use = is_move(event) && standing.period.is_some();
@@ -403,7 +398,7 @@ fn check_limit(state: &State, event: &Event, touched: &Touched, before: &Account
     let taken = standing.taken().exact() + growth;
     let over = quota.ceiling_in(state, event.time).is_some_and(|ceiling| taken > ceiling.amount.exact());
     // An ended grace does not take away what is booked.
-    let draws = matches!(&event.body, Body::Annotated(annotated) if annotated.booking.is_some())
+    let draws = event.details.booking.is_some()
         || hold_of(event).is_some_and(|hold| state.booking_of(hold).is_some());
     let is_promised = draws && quota.effective().is_none_or(|limit| taken <= limit.exact());
     if over && growth > I256::ZERO && quota.is_enforced() && !is_promised {
@@ -429,7 +424,7 @@ fn check_meter(state: &State, event: &Event, touched: &Touched, before: &Account
     };
     let counted = |change: I256| if is_move(event) { I256::ZERO } else { change };
     // A resize may also correct a spend that another period counted.
-    let may_correct = state.version() >= 14 && matches!(event.body.plain(), Body::Resized { .. });
+    let may_correct = state.version() >= 14 && matches!(event.body, Body::Resized { .. });
     if touched.used_change.exact() >= I256::ZERO && !may_correct {
         let used = |quota: &Quota| quota.period_at(event.time).map(|period| period.used.exact());
         let expected = used(before).map(|used| used + counted(touched.used_change.exact()));
@@ -457,7 +452,7 @@ fn is_move(event: &Event) -> bool {
 
 /// The rules of an account that an event went over by force.
 fn forced_over<'a>(event: &'a Event, touched: &'a Touched) -> impl Iterator<Item = Rule> + 'a {
-    let overruns: &[Overrun] = match event.body.plain() {
+    let overruns: &[Overrun] = match &event.body {
         Body::Reserved(reserved) if reserved.forced => &reserved.overruns,
         Body::Consumed(spend) => &spend.overruns,
         Body::Committed { overruns, .. } | Body::ScopeMoved { forced: true, overruns, .. } => overruns,

@@ -2,7 +2,8 @@
 
 use quorate_ledger::command::UpgradeCluster;
 use quorate_ledger::command::{
-    AddCredit, CommitActual, CreditName, HoldAmount, Line, Mode, NewPolicy, Reserve, SetPrice,
+    Action, AddCredit, CommitActual, CreditName, HoldAmount, Line, Mode, NewPolicy, Reserve, SetPrice,
+    Settlement,
 };
 use quorate_ledger::hold::Tags;
 use quorate_ledger::tree::PolicyField;
@@ -19,10 +20,11 @@ const MARKER: &str = "gateway";
 
 pub fn furniture() -> Vec<Command> {
     vec![
-        Command::UpgradeCluster(UpgradeCluster::to(NEWEST).expect("a version")),
-        Command::RegisterResource(
+        Action::UpgradeCluster(UpgradeCluster::to(NEWEST).expect("a version")).into(),
+        Action::RegisterResource(
             Resource::new(name(MARKER), "call", 0, ResourceKind::Budget).expect("a resource"),
-        ),
+        )
+        .into(),
     ]
 }
 
@@ -43,14 +45,15 @@ impl Asker<'_, '_> {
             0 | 1 => {
                 let [from, until] = [4, 2].map(|one_in| self.source.one_in(one_in).then(|| self.time()));
                 let credit = CreditName::new(scope, resource, word).ok()?;
-                Command::AddCredit(
+                Action::AddCredit(
                     AddCredit { credit, amount, priority: self.source.pick(&[0, 50]), from, until }
                         .checked()
                         .ok()?
                         .into(),
                 )
+                .into()
             }
-            2 => Command::VoidCredit(CreditName::new(scope, resource, word).ok()?.into()),
+            2 => Action::VoidCredit(CreditName::new(scope, resource, word).ok()?.into()).into(),
             3 => {
                 let caps = vec![Cap { amount, every: self.source.pick(&[Every::Span(2000), Every::Day]) }];
                 let policy = NewPolicy {
@@ -76,20 +79,21 @@ impl Asker<'_, '_> {
                     SetPrice::new(name("api_calls"), Some(scope), None, amount, false, None).ok()?;
                 price.per_million = !labels.is_empty() && self.source.one_in(3);
                 price.entry = Some(labels);
-                Command::SetPrice(price.into())
+                Action::SetPrice(price.into()).into()
             }
             5..=7 => {
                 let line = Line { scope, resource, amount, minimum: None, if_sequence: None };
                 let tags = (!labels.is_empty()).then_some(Tags::new("", "", labels).ok()?.into());
-                Command::Reserve(
+                Action::Reserve(
                     Reserve::with(vec![line], Mode::Strict, false, Some(span(self.source)), tags).ok()?,
                 )
+                .into()
             }
-            _ => Command::CommitActual(
-                CommitActual::new(self.hold(), vec![HoldAmount { scope, resource, amount }], labels)
-                    .ok()?
-                    .into(),
-            ),
+            _ => {
+                let hold = self.hold();
+                let actual = CommitActual::new(vec![HoldAmount { scope, resource, amount }], labels).ok()?;
+                Command::settle(hold, Settlement::Actual(actual.into()))
+            }
         })
     }
 }

@@ -17,7 +17,10 @@ mod queued;
 mod source;
 mod spent;
 mod steps;
+#[path = "../../../../crates/ledger/tests/requests/versions.rs"]
+mod versions;
 
+use quorate_ledger::command::Action;
 use std::ops::Range;
 
 use quorate_codec::batch;
@@ -216,7 +219,15 @@ impl Sequence {
         self.entry(Stamp::from(self.now), vec![request]);
     }
 
-    fn entry(&mut self, stamp: Stamp, requests: Vec<Request>) {
+    fn entry(&mut self, stamp: Stamp, mut requests: Vec<Request>) {
+        let mut version = self.state.version();
+        requests.retain(|request| {
+            // An upgrade holds for the rest of its entry.
+            if let Action::UpgradeCluster(upgrade) = request.command.action {
+                version = upgrade.version().max(version);
+            }
+            versions::since(&request.command) <= version
+        });
         let bytes = batch::encode(&stamp, &requests);
         let batch::Decoded { stamp, requests: decoded, .. } =
             batch::decode(&bytes).expect("what was encoded can be decoded");
@@ -238,7 +249,8 @@ impl Sequence {
 
     /// A command is only looked at: nothing changes, and it tells what would happen.
     fn look(&mut self, source: &mut Source<'_>) {
-        let Some(command) = self.command(source) else {
+        let is_logged = |command: &Command| versions::since(command) <= self.state.version();
+        let Some(command) = self.command(source).filter(is_logged) else {
             return;
         };
         let request = self.request(0, command);

@@ -3,8 +3,8 @@
 use quorate_ledger::Command;
 use quorate_ledger::command::UpgradeCluster;
 use quorate_ledger::command::{
-    Consume, CreateBooking, Forced, HoldAmount, Line, Mode, NewLimit, NewPolicy, Refund, Repeat, Reserve,
-    ReserveBooked, ResetQuota, SetPrice,
+    Action, Consume, CreateBooking, HoldAmount, Line, Mode, NewLimit, NewPolicy, Refund, Repeat, Reserve,
+    ResetQuota, SetPrice, Settlement,
 };
 use quorate_ledger::hold::Tags;
 use quorate_ledger::tree::{Rate, Timing};
@@ -77,7 +77,7 @@ pub fn furniture(source: &mut Source<'_>, now: u64) -> Vec<Command> {
     };
     let price = |resource, amount: u16, per_hour| {
         let price = SetPrice::new(name(resource), None, None, Some(amount.into()), per_hour, None);
-        Command::SetPrice(Box::new(price.expect("a price")))
+        Action::SetPrice(Box::new(price.expect("a price"))).into()
     };
     let calls = Timing {
         period: has(1).then_some(Every::Span(3000)),
@@ -90,12 +90,12 @@ pub fn furniture(source: &mut Source<'_>, now: u64) -> Vec<Command> {
     let lines = vec![HoldAmount { scope: path("a/x"), resource: name("memory_gb"), amount: 6.into() }];
     let booking = CreateBooking::new(lines, Some(now + 1000), now + 600_000, "", None, None);
     let commands = [
-        Some(Command::UpgradeCluster(upgrade)),
+        Some(Action::UpgradeCluster(upgrade).into()),
         Some(quota("a", "api_calls", 40, calls)),
         has(4).then(|| quota("a", "cost_usd", 20, hourly)),
         has(5).then(|| price("api_calls", 1, false)),
         has(6).then(|| price("memory_gb", 6, true)),
-        has(7).then(|| Command::CreateBooking(Box::new(booking.expect("a booking")))),
+        has(7).then(|| Action::CreateBooking(Box::new(booking.expect("a booking"))).into()),
     ];
     commands.into_iter().flatten().collect()
 }
@@ -104,8 +104,8 @@ fn new_york() -> Zone {
     Zone::new("America/New_York", "EST5EDT,M3.2.0,M11.1.0").expect("a zone")
 }
 
-fn forced(command: Command) -> Option<Command> {
-    Forced::new(command).ok().map(Box::new).map(Command::Forced)
+fn forced(command: Command) -> Command {
+    Command { force: true, ..command }
 }
 
 impl Asker<'_, '_> {
@@ -119,28 +119,28 @@ impl Asker<'_, '_> {
         Some(match self.source.pick(&KINDS) {
             Kind::Consume => {
                 let lines = self.lines_of(&BUDGETS);
-                Command::Consume(Consume::new(lines, Tags::default(), self.source.one_in(4)).ok()?)
+                Action::Consume(Consume::new(lines, Tags::default(), self.source.one_in(4)).ok()?).into()
             }
             Kind::Refund => self.refund()?,
             Kind::Close => self.close()?,
-            Kind::ForcedCommit if self.source.one_in(2) => forced(self.close()?)?,
-            Kind::ForcedCommit => forced(Command::Commit(self.commit()?))?,
+            Kind::ForcedCommit if self.source.one_in(2) => forced(self.close()?),
+            Kind::ForcedCommit => forced(self.commit()?),
             Kind::ForcedLimit => forced(match self.source.byte() % 5 {
                 0 => self.set_quota()?,
                 1 => self.adjust_quota()?,
                 2 => self.override_quota()?,
                 3 => self.cancel_schedule(),
                 _ => self.transfer_quota()?,
-            })?,
+            }),
             Kind::Reset => {
                 let (scope, resource, if_version) = self.quota();
-                Command::ResetQuota(ResetQuota { scope, resource, if_version })
+                Action::ResetQuota(ResetQuota { scope, resource, if_version }).into()
             }
-            Kind::CountDenials => Command::CountDenials(self.state.unrecorded_denials()?),
-            Kind::SetPrice => Command::SetPrice(Box::new(self.price()?)),
-            Kind::Book => Command::CreateBooking(Box::new(self.create_booking()?)),
-            Kind::CancelBooking => Command::CancelBooking(self.booking()),
-            Kind::Draw => Command::ReserveBooked(Box::new(self.draw()?)),
+            Kind::CountDenials => Action::CountDenials(self.state.unrecorded_denials()?).into(),
+            Kind::SetPrice => Action::SetPrice(Box::new(self.price()?)).into(),
+            Kind::Book => Action::CreateBooking(Box::new(self.create_booking()?)).into(),
+            Kind::CancelBooking => Action::CancelBooking(self.booking()).into(),
+            Kind::Draw => Action::Reserve(self.draw()?).into(),
         })
     }
 
@@ -180,7 +180,12 @@ impl Asker<'_, '_> {
 
     /// A request that would keep the rest held is malformed.
     fn close(&mut self) -> Option<Command> {
-        self.commit().filter(|commit| commit.is_final).map(Command::CommitAndClose)
+        let mut command = self.commit()?;
+        let Action::Settle(_, Settlement::Commit(commit)) = &mut command.action else {
+            unreachable!("it is a commit")
+        };
+        commit.close = true;
+        commit.is_final.then_some(command)
     }
 
     /// Mostly at a scope that has spent.
@@ -194,7 +199,7 @@ impl Asker<'_, '_> {
             lines[0].scope = scope.path.clone();
         }
         let spent_at = self.source.one_in(3).then(|| self.now.saturating_sub(span(self.source)));
-        Refund::new(lines, Tags::default(), spent_at).ok().map(Command::Refund)
+        Some(Action::Refund(Refund::new(lines, Tags::default(), spent_at).ok()?).into())
     }
 
     fn price(&mut self) -> Option<SetPrice> {
@@ -236,10 +241,10 @@ impl Asker<'_, '_> {
     }
 
     /// Mostly of what is booked.
-    fn draw(&mut self) -> Option<ReserveBooked> {
+    fn draw(&mut self) -> Option<Reserve> {
         let (state, booking) = (self.state, self.booking());
         let Some(booked) = state.booking(booking).ok().filter(|_| !self.source.one_in(4)) else {
-            return Some(ReserveBooked { reserve: self.reserve()?, booking });
+            return self.reserve()?.drawing_on(booking).ok();
         };
         let line = Line {
             scope: state.scope(booked.lines[0].scope).path.clone(),
@@ -251,6 +256,6 @@ impl Asker<'_, '_> {
         let mode = self.source.pick(&[Mode::Strict, Mode::Strict, Mode::Partial, Mode::Force]);
         let commit = self.source.one_in(4);
         let ttl = (!commit && self.source.one_in(2)).then(|| span(self.source));
-        Some(ReserveBooked { reserve: Reserve::with(vec![line], mode, commit, ttl, None).ok()?, booking })
+        Reserve::with(vec![line], mode, commit, ttl, None).ok()?.drawing_on(booking).ok()
     }
 }

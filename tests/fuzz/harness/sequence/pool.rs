@@ -3,6 +3,7 @@
 use quorate::proto::{FieldMask, v1};
 use quorate_codec::command;
 use quorate_codec::command::Message;
+use quorate_ledger::command::Action;
 use quorate_ledger::value::version::NEWEST;
 use quorate_ledger::{Command, State};
 
@@ -90,7 +91,7 @@ impl Asker<'_, '_> {
                 Message::PutAlert(Box::new(v1::PutAlertRequest { alert: Some(alert), ..Default::default() }))
             }
             7 | 8 => {
-                let Message::Reserve(any) = command::encode(&Command::Reserve(self.reserve()?)) else {
+                let Message::Reserve(any) = command::encode(&Action::Reserve(self.reserve()?).into()) else {
                     unreachable!("it is a reservation")
                 };
                 self.schedule(any)

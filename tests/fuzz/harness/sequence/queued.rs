@@ -5,23 +5,19 @@ use quorate_ledger::{Body, Event, LogTime, State};
 
 /// Whether an event is the grant of a waiter.
 pub fn is_grant(event: &Event) -> bool {
-    event
-        .body
-        .itemization()
-        .and_then(|itemization| itemization.scheduled.as_ref())
-        .is_some_and(|scheduled| scheduled.queued.is_some())
+    event.details.queued.is_some()
 }
 
 /// Whether the scheduler may have made an event. Its effects on alerts and budgets are left to the next entry.
 pub fn is_scheduled(event: &Event) -> bool {
-    is_grant(event) || matches!(event.body.plain(), Body::Queue(_) | Body::Expired { .. })
+    is_grant(event) || matches!(event.body, Body::Queue(_) | Body::Expired { .. })
 }
 
 /// A grant is whole and in time, no wait or notice ends early, and a victim is preemptible and has one claimant.
 pub fn check_event(before: &State, event: &Event) {
     let notice = |hold| before.preemptible(hold).and_then(|terms| terms.notice);
     let is_notice_over = |hold| notice(hold).is_some_and(|notice| notice.until <= event.time);
-    let is_right = match event.body.plain() {
+    let is_right = match &event.body {
         Body::Reserved(hold) if is_grant(event) => before.waiter(hold.hold).is_some_and(|waiter| {
             let granted = hold.lines.iter().map(|line| (line.scope, line.resource, line.held.max(line.used)));
             event.time < waiter.terms.deadline

@@ -46,7 +46,7 @@ impl Spent {
             }
             self.add(line.scope, line.resource, change);
         }
-        let (lines, sign) = match event.body.plain() {
+        let (lines, sign) = match &event.body {
             Body::Consumed(spend) => (&spend.lines[..], I256::ONE),
             Body::Refunded { spend, .. } => (&spend.lines[..], I256::MINUS_ONE),
             _ => (&[][..], I256::ZERO),
@@ -79,10 +79,7 @@ fn uncharged_change(state: &State, event: &Event, (scope, budget): (ScopeId, Res
 
 /// What prices made used by an event.
 pub fn charges(event: &Event) -> &[Charged] {
-    match &event.body {
-        Body::Annotated(annotated) => annotated.cost.as_ref().map_or(&[], |cost| &cost.charges),
-        _ => &[],
-    }
+    event.details.cost.as_ref().map_or(&[], |cost| &cost.charges)
 }
 
 /// Whether an event takes back committed budget: a resize does, and is a release when it leaves nothing.
@@ -99,7 +96,7 @@ fn corrects(state: &State, event: &Event, before: &[HoldLine]) -> bool {
             && touched.map(|touched| touched.used_change.exact()).sum::<I256>()
                 < charged.map(|charge| charge.amount.exact()).sum::<I256>()
     };
-    match event.body.plain() {
+    match &event.body {
         Body::Resized { .. } => state.version() >= SINCE,
         Body::Released { after: None, .. } => state.version() >= SINCE && before.iter().any(returns_budget),
         _ => false,

@@ -4,9 +4,9 @@
 use std::sync::Arc;
 
 use quorate_ledger::command::{
-    AdjustQuota, ApplyTemplate, Batch, CancelSchedule, Commit, CreateScope, DeleteQuota, DeleteScope,
-    HoldAmount, Line, LockQuota, Mode, MoveScope, NewLimit, NewPolicy, OverrideQuota, Plan, PlannedQuota,
-    PlannedScope, PutTemplate, Release, Renew, Reserve, Resize, SetQuota, TemplateQuota, TransferQuota,
+    Action, AdjustQuota, ApplyTemplate, Batch, CancelSchedule, Commit, CreateScope, DeleteQuota, DeleteScope,
+    HoldAmount, Line, LockQuota, MAX_BATCH, Mode, MoveScope, NewLimit, NewPolicy, OverrideQuota, Plan,
+    PlannedQuota, PlannedScope, PutTemplate, Reserve, SetQuota, Settlement, TemplateQuota, TransferQuota,
     UnlockQuota, UpdateScope,
 };
 use quorate_ledger::hold::Tags;
@@ -148,7 +148,7 @@ pub fn span(source: &mut Source<'_>) -> u64 {
 /// the end of what can be counted, and mostly a tree with limits.
 pub fn furniture(source: &mut Source<'_>) -> Vec<Command> {
     let dust = Resource::new(name("dust"), "mote", 18, ResourceKind::Capacity).expect("a resource");
-    let mut commands = vec![Command::RegisterResource(dust)];
+    let mut commands = vec![Action::RegisterResource(dust).into()];
     let choice = source.byte();
     if choice.is_multiple_of(8) {
         return commands;
@@ -156,7 +156,7 @@ pub fn furniture(source: &mut Source<'_>) -> Vec<Command> {
     for text in &PATHS[..7] {
         let rules = (*text == "a").then(|| CHILD_POLICIES[usize::from(choice) % 3]);
         let scope = CreateScope::new(path(text), None, Labels::default(), None, rules).expect("a scope");
-        commands.push(Command::CreateScope(scope));
+        commands.push(Action::CreateScope(scope).into());
     }
     for (bit, (text, limit)) in (0..).zip([("a", 20), ("a/x", 10), ("a/y", 10), ("a/x/p", 6)]) {
         for resource in ["memory_gb", "cost_usd"] {
@@ -190,7 +190,7 @@ pub fn set(
     effective_at: Option<u64>,
     if_version: Option<u64>,
 ) -> Command {
-    Command::SetQuota(Box::new(SetQuota { scope, resource, policy, fields, effective_at, if_version }))
+    Action::SetQuota(Box::new(SetQuota { scope, resource, policy, fields, effective_at, if_version })).into()
 }
 
 /// Makes commands that are well-formed, of a ledger at a time.
@@ -224,28 +224,28 @@ impl Asker<'_, '_> {
 
     fn of_kind(&mut self, kind: Kind) -> Option<Command> {
         Some(match kind {
-            Kind::Reserve => Command::Reserve(self.reserve()?),
-            Kind::Commit => Command::Commit(self.commit()?),
-            Kind::Release => Command::Release(self.release()?),
-            Kind::Renew => Command::Renew(Renew::new(self.hold(), span(self.source)).ok()?),
+            Kind::Reserve => Action::Reserve(self.reserve()?).into(),
+            Kind::Commit => self.commit()?,
+            Kind::Release => self.release()?,
+            Kind::Renew => Command::settle(self.hold(), Settlement::renew(span(self.source)).ok()?),
             Kind::Resize => {
                 let hold = self.hold();
-                Command::Resize(Resize::new(hold, self.amounts(hold)).ok()?)
+                Command::settle(hold, Settlement::resize(self.amounts(hold)).ok()?)
             }
             Kind::SetQuota => self.set_quota()?,
             Kind::PatchQuota => self.patch_quota()?,
             Kind::AdjustQuota => self.adjust_quota()?,
             Kind::DeleteQuota => {
                 let (scope, resource, if_version) = self.quota();
-                Command::DeleteQuota(DeleteQuota { scope, resource, if_version })
+                Action::DeleteQuota(DeleteQuota { scope, resource, if_version }).into()
             }
             Kind::LockQuota => {
                 let (scope, resource, if_version) = self.quota();
-                Command::LockQuota(LockQuota::new(scope, resource, "audit", if_version).ok()?)
+                Action::LockQuota(LockQuota::new(scope, resource, "audit", if_version).ok()?).into()
             }
             Kind::UnlockQuota => {
                 let (scope, resource, if_version) = self.quota();
-                Command::UnlockQuota(UnlockQuota { scope, resource, if_version })
+                Action::UnlockQuota(UnlockQuota { scope, resource, if_version }).into()
             }
             Kind::OverrideQuota => self.override_quota()?,
             Kind::CancelSchedule => self.cancel_schedule(),
@@ -254,23 +254,24 @@ impl Asker<'_, '_> {
             Kind::UpdateScope => self.update_scope()?,
             Kind::MoveScope => {
                 let force = self.source.one_in(3);
-                Command::MoveScope(MoveScope::new(self.path(), self.path(), force).ok()?)
+                Action::MoveScope(MoveScope::new(self.path(), self.path(), force).ok()?).into()
             }
             Kind::DeleteScope => {
                 let recursive = self.source.one_in(2);
-                Command::DeleteScope(DeleteScope { path: self.path(), recursive })
+                Action::DeleteScope(DeleteScope { path: self.path(), recursive }).into()
             }
-            Kind::PutTemplate => Command::PutTemplate(self.template()?),
-            Kind::ApplyTemplate => Command::ApplyTemplate(ApplyTemplate {
+            Kind::PutTemplate => Action::PutTemplate(self.template()?).into(),
+            Kind::ApplyTemplate => Action::ApplyTemplate(ApplyTemplate {
                 scope: self.path(),
                 template: name(self.source.pick(&TEMPLATES)),
                 if_template_version: self.version(1),
-            }),
-            Kind::ApplyPlan => Command::ApplyPlan(self.plan()?),
+            })
+            .into(),
+            Kind::ApplyPlan => Action::ApplyPlan(self.plan()?.into()).into(),
             Kind::Batch => {
                 let count = 1 + self.source.byte() % 4;
                 let commands = (0..count).filter_map(|_| self.command()).collect();
-                Command::Batch(Batch::new(commands).ok()?)
+                Action::Batch(Batch::new(commands).ok()?).into()
             }
         })
     }
@@ -358,21 +359,24 @@ impl Asker<'_, '_> {
         (0..count).map(amount).collect()
     }
 
-    pub(super) fn commit(&mut self) -> Option<Commit> {
+    pub(super) fn commit(&mut self) -> Option<Command> {
         let hold = self.hold();
         if self.source.one_in(2) {
-            return Some(Commit::all(hold));
+            return Some(Command::commit(hold));
         }
         let is_final = self.source.one_in(2);
-        Commit::new(hold, self.amounts(hold), is_final).ok()
+        Some(Command::settle(
+            hold,
+            Settlement::Commit(Commit::new(self.amounts(hold), is_final, false).ok()?),
+        ))
     }
 
-    fn release(&mut self) -> Option<Release> {
+    fn release(&mut self) -> Option<Command> {
         let hold = self.hold();
         if self.source.one_in(2) {
-            return Some(Release::all(hold));
+            return Some(Command::release(hold));
         }
-        Release::new(hold, self.amounts(hold)).ok()
+        Some(Command::settle(hold, Settlement::release(self.amounts(hold)).ok()?))
     }
 
     fn limit(&mut self) -> Option<NewLimit> {
@@ -450,7 +454,7 @@ impl Asker<'_, '_> {
     pub(super) fn adjust_quota(&mut self) -> Option<Command> {
         let (scope, resource, if_version) = self.quota();
         let delta = if self.source.one_in(2) { -self.number() } else { self.number() };
-        AdjustQuota::new(scope, resource, delta, if_version).ok().map(Command::AdjustQuota)
+        AdjustQuota::new(scope, resource, delta, if_version).ok().map(Action::AdjustQuota).map(Command::from)
     }
 
     pub(super) fn override_quota(&mut self) -> Option<Command> {
@@ -460,7 +464,8 @@ impl Asker<'_, '_> {
         OverrideQuota::new(scope, resource, limit, start, end, "launch", if_version)
             .ok()
             .map(Box::new)
-            .map(Command::OverrideQuota)
+            .map(Action::OverrideQuota)
+            .map(Command::from)
     }
 
     pub(super) fn cancel_schedule(&mut self) -> Command {
@@ -470,7 +475,7 @@ impl Asker<'_, '_> {
         let schedule = quota.and_then(|(scope, resource)| Some(scope.quota(resource)?.schedule()));
         let item = schedule.filter(|items| !items.is_empty()).map(|items| &items[choice % items.len()]);
         let id = item.map_or(self.state.revision(), |item| item.id);
-        Command::CancelSchedule(CancelSchedule { scope, resource, id, if_version })
+        Action::CancelSchedule(CancelSchedule { scope, resource, id, if_version }).into()
     }
 
     pub(super) fn transfer_quota(&mut self) -> Option<Command> {
@@ -481,7 +486,8 @@ impl Asker<'_, '_> {
         TransferQuota::new(resource, path(from), path(to), amount, until, None, None)
             .ok()
             .map(Box::new)
-            .map(Command::TransferQuota)
+            .map(Action::TransferQuota)
+            .map(Command::from)
     }
 
     fn labels(&mut self) -> Labels {
@@ -504,14 +510,17 @@ impl Asker<'_, '_> {
         let (schema, child_policy) = self.rules(path.parent().is_none());
         let kind = if self.source.one_in(4) { Some(name(self.source.pick(&["org", "team"]))) } else { None };
         let labels = self.labels();
-        CreateScope::new(path, kind, labels, schema, child_policy).ok().map(Command::CreateScope)
+        CreateScope::new(path, kind, labels, schema, child_policy)
+            .ok()
+            .map(Action::CreateScope)
+            .map(Command::from)
     }
 
     fn update_scope(&mut self) -> Option<Command> {
         let path = self.path();
         let (schema, child_policy) = self.rules(path.parent().is_none());
         let labels = if self.source.one_in(2) { Some(self.labels()) } else { None };
-        UpdateScope::new(path, labels, schema, child_policy).ok().map(Command::UpdateScope)
+        UpdateScope::new(path, labels, schema, child_policy).ok().map(Action::UpdateScope).map(Command::from)
     }
 
     fn template(&mut self) -> Option<PutTemplate> {
@@ -528,7 +537,7 @@ impl Asker<'_, '_> {
             if self.source.one_in(3) { self.template().into_iter().collect() } else { Vec::new() };
         let count = 1 + self.source.byte() % 3;
         let scopes = (0..count).map(|_| self.planned_scope()).collect::<Option<_>>()?;
-        Plan { resources: Vec::new(), templates, scopes }.checked().ok()
+        Plan { templates, scopes, ..Plan::default() }.checked(MAX_BATCH).ok()
     }
 
     fn planned_scope(&mut self) -> Option<PlannedScope> {
