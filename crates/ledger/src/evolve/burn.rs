@@ -1,17 +1,17 @@
 //! Credits and debt: who pays for a spend above a quota's limit.
 //!
 //! A budget has an *allowance*, which is its limit for the current period. A *credit* is a prepaid amount beside the
-//! allowance. Admission has already checked that a request fits both together, so this file decides nothing. It runs
+//! allowance. Admission has already compared a request with both together, so this file refuses nothing. It runs
 //! after an event has changed the counters, and splits the change among the payers in this order:
 //!
 //! 1. The allowance pays for the use up to the limit.
-//! 2. Credits pay for the rest, by lowest priority, earliest expiry and age.
-//! 3. What no credit covers is *debt*. Only a spend that cannot be refused gets that far: actual use, a forced request,
-//!    a burst or an accrual. When a new period no longer counts that use, the debt becomes *arrears*.
+//! 2. Credits pay for the rest, by lowest priority number, then earliest expiry, then age.
+//! 3. What no credit covers is *debt*. Only actual use, a forced request, a burst or an accrual gets that far, and only
+//!    at an enforced quota. When the quota no longer counts that use, as in a new period, the debt becomes *arrears*.
 //!
 //! A new credit is an event at its quota too, so the same steps make it pay the arrears and then the debt.
 //!
-//! For example, take a limit of 10 and a credit of 5:
+//! For example, take a limit of 10 and a credit of 5, as `credit_example.golden` does:
 //!
 //! | event | used | paid by credits | balance | debt |
 //! |---|---|---|---|---|
@@ -25,7 +25,8 @@
 //! which paid the debt. Spends from before cluster version 15 have no receipt, so they refill credits in reverse order.
 //!
 //! A hold draws no credit until it is committed, but it *pins* the part that it would need. If that credit expires
-//! meanwhile, the hold can still spend the pinned part. Whatever the hold leaves of it is forfeited.
+//! meanwhile, the hold can still spend the pinned part, and does so before it draws on active credits. The part that no
+//! hold needs any more is forfeited.
 //!
 //! A spend counts at every scope of its path, and each quota there has credits and debt of its own. `pay_once` keeps a
 //! customer from paying for one charge at two levels.

@@ -5,7 +5,6 @@
 //! | | what | why there |
 //! |---|---|---|
 //! | 1 | replay (`RequestIdReused`, `RequestIdExpired`) | a decided request is not decided again |
-//! | | `PreconditionFailed` with `UPGRADE_REQUIRED` | the cluster version has no such command |
 //! | | `PreconditionFailed` with `UNAUTHENTICATED` or `PERMISSION_DENIED` | the principal may not ask for it |
 //! | 2 | `Malformed` | no state would make it right |
 //! | 3 | `Unknown…`, `ScopeExists`, `ResourceExists` | what is named is not there, or already is |

@@ -23,19 +23,22 @@
 //!
 //! For example, a pool of 64 GPUs guarantees 32 to vision and 32 to speech, and both lend everything. A firm request
 //! of vision for 48 has the firm load max(32, 48) + max(32, 0) = 80, and is denied. As a preemptible request it has the
-//! load 48 + 0 = 48, and is granted.
+//! load 48 + 0 = 48, and is granted. `pool_example.golden` runs this example.
 //!
 //! # Reclaim
 //!
 //! Now speech asks for its 32 and waits. The load would be 80, so 16 GPUs are missing.
 //!
-//! 1. Speech stays within its guarantee, so its request may preempt. A request that only borrows may not.
+//! 1. Speech stays within its guarantee, so its request may preempt the holds of teams that borrow. A request that only
+//!    borrows has two lesser rights: it may preempt holds of a lower priority in its own scope and, as the head of the
+//!    queue, the holds that were backfilled ahead of it.
 //! 2. The scheduler picks *victims* among the preemptible holds. At each level of the tree it takes the child that
-//!    borrows most for its weight, and there the lowest priority and then the newest hold. Here that is vision's hold.
+//!    borrows most for its weight, and there the lowest priority and then the newest hold. Once the request fits, it
+//!    spares the victims that turn out not to be needed. Here the victim is vision's hold.
 //! 3. The victims get a *notice*, which is their grace period. The request becomes a *claimant*: its 32 GPUs count in
 //!    the loads from now on, so that no other request takes the capacity as it comes free.
 //! 4. The claimant starts as soon as it fits. If vision releases 16 GPUs in time, its notice is withdrawn. Otherwise
-//!    its hold ends with the notice.
+//!    its whole hold ends with the notice. A hold that must confirm its release stays, and becomes *overdue*.
 //!
 //! # The files
 //!
