@@ -79,8 +79,6 @@ pub(crate) const SIDE_EFFECT_PERMISSIONS: Since = Since(14);
 pub(crate) const SUSPENDED_PERIODS: Since = Since(14);
 /// Totals are wider than amounts, and nothing is capped.
 pub(crate) const WIDE_ARITHMETIC: Since = Since(14);
-/// The ledger records which events its archive must have.
-pub const ARCHIVE_RECORDS: Since = Since(15);
 /// A reserve from a booking auto-creates its scope.
 pub(crate) const BOOKED_AUTO_CREATE: Since = Since(15);
 /// Conditions, schedule ids and template versions of a lost history are refused.
@@ -100,17 +98,15 @@ pub(crate) const INVOICE_ROLES: Since = Since(15);
 /// The policy's limit rolls over beneath an unlimited override.
 pub(crate) const KEPT_ROLLOVER: Since = Since(15);
 /// Requests for more quota, and the permission to ask.
-pub const INCREASES: Since = Since(15);
+pub(crate) const INCREASES: Since = Since(15);
 /// Nesting ignores an override also when it is made.
 pub(crate) const UNNESTED_OVERRIDES: Since = Since(15);
-/// Policies have label caps.
-pub const LABEL_CAPS: Since = Since(15);
 /// Charges have receipts, by which refunds repay their payers.
-pub const RECEIPTS: Since = Since(15);
+pub(crate) const RECEIPTS: Since = Since(15);
 /// Utilization leaves out the credits that were spent before the last top-up.
 pub(crate) const TOP_UP_UTILIZATION: Since = Since(15);
 /// Pools keep the promises of docs/reference/sharing.md, with guests and remembered use.
-pub const FAIR_SHARING: Since = Since(15);
+pub(crate) const FAIR_SHARING: Since = Since(15);
 /// A booking needs room only beside firm holds, and preempts the borrowers in its way.
 pub(crate) const BOOKINGS_PREEMPT: Since = Since(15);
 /// A booking does not cover the part of a forced draw that exceeds it.
@@ -138,7 +134,7 @@ pub(crate) const EXCEPTIONS: Since = Since(16);
 /// A cap that is removed and set again within its window keeps its use.
 pub(crate) const RETIRED_CAPS: Since = Since(16);
 /// An increase can be for a cap or a guarantee, and a temporary raise lies over a lasting one.
-pub const INCREASE_TARGETS: Since = Since(16);
+pub(crate) const INCREASE_TARGETS: Since = Since(16);
 /// A customer's charge draws at most one payment, which its statement applies, and a closing ends its debt.
 pub(crate) const PAY_ONCE: Since = Since(16);
 /// Dropped lots bar no refund, and a spend of `cost_usd` always has a lot.
