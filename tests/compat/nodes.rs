@@ -127,7 +127,8 @@ impl Nodes {
         endpoint.connect().await.expect("the node listens")
     }
 
-    /// A new one, of the nodes' date.
+    /// A new request id with the nodes' date.
+    #[expect(clippy::disallowed_methods, reason = "these nodes are real processes, not a simulation")]
     pub fn request_id(&self) -> String {
         uuid::Builder::from_unix_timestamp_millis(self.clock.now_ms(), &rand::random())
             .into_uuid()

@@ -174,15 +174,16 @@ pub(super) fn decode_meter(
         .map_or(Some(0), |text| text.parse().ok())
         .filter(|deficit| (0..=MAX_DEFICIT).contains(deficit));
     let deficit = deficit.ok_or_else(|| Corrupt::new(WHAT, "no bucket lacks so much"))?;
-    let mut meter = Meter::default();
-    meter.period = row.period.map(period).transpose()?;
-    meter.suspended = row.suspended.map(period).transpose()?;
-    meter.forfeited = said(&row.forfeited).map(amount).transpose()?;
-    meter.keeps_rollover = row.keeps_rollover;
-    meter.first_spend = row.first_spend_revision;
-    meter.bucket = Bucket { deficit, at: row.deficit_at_ms };
-    (meter.denials, meter.exhausted) = (row.denials, row.exhausted);
-    Ok(meter)
+    Ok(Meter {
+        period: row.period.map(period).transpose()?,
+        suspended: row.suspended.map(period).transpose()?,
+        forfeited: said(&row.forfeited).map(amount).transpose()?,
+        keeps_rollover: row.keeps_rollover,
+        first_spend: row.first_spend_revision,
+        bucket: Bucket { deficit, at: row.deficit_at_ms },
+        denials: row.denials,
+        exhausted: row.exhausted,
+    })
 }
 
 pub(super) fn encode_cap(CapUse { window, used, first_spend }: &CapUse) -> storage::PeriodRow {

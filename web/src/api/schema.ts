@@ -2421,6 +2421,7 @@ export interface components {
       open_increase_id: number;
       asks: components["schemas"]["SuggestedIncrease"][];
       unknown_cost: boolean;
+      max_run_ms: number;
     };
     QuotaState: {
       scope: string;

@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 
 use quorate_ledger::event::{EventDetails, EventLine, HoldAfter, Overrun, OverrunReason, Reserved};
-use quorate_ledger::hold::{HoldFlags, Origin};
+use quorate_ledger::hold::{HoldFlags, JobTerms, Origin};
 use quorate_ledger::pool::Scheduling;
 use quorate_ledger::{Body, ResourceId, Revision, ScopeId};
 use quorate_proto::v1;
@@ -146,7 +146,7 @@ pub(super) fn decode_terms(message: &Message, details: &mut EventDetails) -> Res
         Message::Renewed(renewed) => renewed.terms,
         _ => return Ok(()),
     };
-    details.job = Some(sharing::decode_job(job)?).filter(|job| job.any());
+    details.job = Some(sharing::decode_job(job)?).filter(JobTerms::any);
     Ok(())
 }
 

@@ -356,12 +356,14 @@ fn decode_role((role, bits): (&String, &u32)) -> Result<(Name, Permissions), Cor
 }
 
 fn decode_globals(row: storage::GlobalsRow) -> Result<Globals, Corrupt> {
-    let mut globals = Globals::default();
-    globals.version = row.cluster_version;
-    globals.roles = row.auth_enabled.then(|| row.roles.iter().map(decode_role).collect()).transpose()?;
-    globals.settings = settings::decode(row.settings).map_err(Corrupt::from_malformed(WHAT))?;
-    globals.request_floors = row.request_floors.iter().map(decode_request_floor).collect::<Result<_, _>>()?;
-    globals.deleted_resources = row.deleted_resource_ids.into_iter().map(ResourceId).collect();
+    let mut globals = Globals {
+        version: row.cluster_version,
+        roles: row.auth_enabled.then(|| row.roles.iter().map(decode_role).collect()).transpose()?,
+        settings: settings::decode(row.settings).map_err(Corrupt::from_malformed(WHAT))?,
+        request_floors: row.request_floors.iter().map(decode_request_floor).collect::<Result<_, _>>()?,
+        deleted_resources: row.deleted_resource_ids.into_iter().map(ResourceId).collect(),
+        ..Globals::default()
+    };
     globals.floors.unknown = row.unknown_floor;
     globals.floors.version = row.version_floor;
     globals.floors.sequence = row.sequence_floor;

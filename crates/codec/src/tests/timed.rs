@@ -202,9 +202,13 @@ pub(super) fn events() -> Vec<Event> {
 }
 
 pub(super) fn rows() -> Vec<Row> {
-    let mut meter = Meter::default();
-    meter.period = Some(PeriodUse { start: 20, end: 30, used: amount("1"), rolled_over: amount("0.5") });
-    (meter.bucket, meter.denials, meter.exhausted) = (Bucket { deficit: 1 << 100, at: 25 }, 12, true);
+    let meter = Meter {
+        period: Some(PeriodUse { start: 20, end: 30, used: amount("1"), rolled_over: amount("0.5") }),
+        bucket: Bucket { deficit: 1 << 100, at: 25 },
+        denials: 12,
+        exhausted: true,
+        ..Meter::default()
+    };
     let quota = Some(Quota::restore_metered(policy(), None, Live::default(), meter));
     let (used, held) = (amount("1.25"), amount("0"));
     let steps = vec![PriceStep { from: 0, amount: Some(number("0")) }, PriceStep { from: 9, amount: None }];
