@@ -24,13 +24,13 @@ use crate::support::*;
 const LAYOUT: &str = "\
 quorate data 12
 Meta 9ed3237ce646ce13
-Entries f8aa8278a640062e
-Events 6410c2ef6dc337eb
+Entries a12e26395f09af22
+Events ba62fecee16bec11
 Rows 31a2e1f0d853980f
 Holds 1a23307594246b74
 Closed 4350d4df43cea325
-Requests f74ded88cb008af1
-proofs 1 b8a4a2141d5479e3
+Requests 87d5c992c7e6ef53
+proofs 1 afc4aa50946fa435
 usage 3 9e19ada6489d14c6
 history 4 3f510700e95fbdde
 holders 3 991209bbf4ed2777
