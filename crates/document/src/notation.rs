@@ -114,7 +114,7 @@ pub struct DateOrder {
 
 impl DateOrder {
     pub fn observe(&mut self, cell: &str) {
-        match times::Written::parse_local(cell).and_then(times::Written::order) {
+        match date(cell).and_then(times::Written::order) {
             Some(DayFirst) => self.has_day_first = true,
             Some(MonthFirst) => self.has_month_first = true,
             None => {}
@@ -138,9 +138,19 @@ impl DateOrder {
     }
 }
 
+/// Also reads `31. 1. 2026`. It does not read `27-03-15`, where the year may come first or last.
+fn date(cell: &str) -> Option<times::Written> {
+    let joined: String = cell.split_inclusive(['.', '/', '-']).map(str::trim_start).collect();
+    let day = joined.split(' ').next()?;
+    if day.contains('-') && day.split('-').all(|part| part.len() <= 2) {
+        return None;
+    }
+    times::Written::parse_local(&joined)
+}
+
 /// With the day first, and with the month first.
 fn readings(cell: &str) -> [Option<DateTime>; 2] {
-    let time = times::Written::parse_local(cell);
+    let time = date(cell);
     [DayFirst, MonthFirst].map(|order| time?.civil(order))
 }
 

@@ -182,6 +182,7 @@ fn a_table_is_not_guessed_at() {
         ("scope,resource,limit,note\na,r,1,\"x\nb,r,2,\n", "line 2: the closing quote"),
         ("All sizes in TB\nscope,resource,limit\na,r,1", "names a unit"),
         ("Effective 2099-01-01\nscope,resource,limit\na,r,1", "later date"),
+        ("Quotas from 1. 3. 2099\nscope,resource,limit\na,r,1", "later date"),
         ("scope,resource,limit,resets\na,r,1,monthly", "did you mean period?"),
         ("scope,limit\na,1", "no column resource"),
         ("scope,resource,limit,quota\na,r,1,2", "second column"),
@@ -238,12 +239,20 @@ fn other_rows_decide_an_ambiguous_number_or_date() {
 }
 
 #[test]
+fn a_date_may_have_spaces_after_its_separators() {
+    for anchor in ["31. 1. 2026", "31.\u{a0}1.\u{a0}2026", "1/ 31/ 2026", "Jan. 31, 2026"] {
+        let read = rows(&format!("scope;resource;limit;anchor\na;r;1;{anchor}"));
+        assert_eq!(read.expect(anchor), ["2 a r limit=1 anchor=2026-01-31T00:00:00"]);
+    }
+}
+
+#[test]
 fn a_date_with_a_zone_and_words_that_only_resemble_a_date_are_left_alone() {
-    for anchor in ["1/31/2026 09:00 +0100", "2026-01-31T09:00:00Z", "45000", "Jan 31 26"] {
+    for anchor in ["1/31/2026 09:00 +0100", "2026-01-31T09:00:00Z", "45000", "Jan 31 26", "27-03-15"] {
         let read = rows(&format!("scope;resource;limit;anchor\na;r;1;{anchor}"));
         assert_eq!(read.unwrap(), [format!("2 a r limit=1 anchor={anchor}")]);
     }
-    for title in ["Valid from Mar 30", "From 1 2 4096", "Effective 1/1/1900"] {
+    for title in ["Valid from Mar 30", "From 1 2 4096", "Cost centre 10-12-45", "Effective 1/1/1900"] {
         assert_eq!(rows(&format!("{title}\nscope,resource,limit\na,r,1")).expect(title), ["3 a r limit=1"]);
     }
 }
