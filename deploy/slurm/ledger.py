@@ -7,6 +7,7 @@ import os
 import subprocess
 import time
 from collections import defaultdict
+from contextlib import suppress
 from decimal import Decimal
 from functools import cache
 from math import inf
@@ -17,6 +18,7 @@ Lines = dict[str, Decimal]
 Hold = dict[str, Any]
 
 USAGE_ERROR = 2
+TEN_YEARS_SECONDS = 3650 * 24 * 3600
 
 
 class Outage(Exception):
@@ -125,28 +127,39 @@ def as_arguments(lines: Lines) -> list[str]:
     return [f"{name}={amount:f}" for name, amount in lines.items()]
 
 
+def is_too_long(names: tuple[str, ...], seconds: int) -> bool:
+    try:
+        ledger("reserve", "--check", f"--for={seconds}s", "--", *(f"{name}=1" for name in names))
+    except Rejection as error:
+        return bool(error.details.get("precondition_failed", {}).get("reason") == "RUN_TOO_LONG")
+    return False
+
+
 @cache
 def read_max_run(*names: str) -> float:
     """The longest run time of these lines in seconds."""
     # Most lines have no max-run, which one dry run shows for all of them.
-    try:
-        ledger("reserve", "--check", "--for=3650d", "--", *(f"{name}=1" for name in names))
-    except Rejection as error:
-        if error.details.get("precondition_failed", {}).get("reason") == "RUN_TOO_LONG":
-            return shortest_max_run(names)
-    return inf
+    if not is_too_long(names, TEN_YEARS_SECONDS):
+        return inf
+    with suppress(Rejection):
+        if bounds := max_runs_in_standing(names):
+            return min(bounds)
+    # A scope that the first job will create has no standing yet, so dry runs search for its bound.
+    fits, too_long = 0, TEN_YEARS_SECONDS
+    while too_long - fits > 1:
+        middle = (fits + too_long) // 2
+        fits, too_long = (fits, middle) if is_too_long(names, middle) else (middle, too_long)
+    return fits
 
 
-def shortest_max_run(names: tuple[str, ...]) -> float:
-    """The standing has it even if the token may not see the quota that sets it."""
-    bounds_ms: list[int] = []
+def max_runs_in_standing(names: tuple[str, ...]) -> list[float]:
+    """The standing has a max-run even if the token may not see the quota that sets it."""
+    bounds: list[float] = []
     for name in names:
         scope, resource = name.rsplit(":", 1)
         standing = ledger("usage", "view", f"--resource={resource}", "--", scope)
-        bounds_ms += [int(quota["max_run_ms"]) for quota in standing["quotas"] if quota.get("max_run_ms")]
-    if not bounds_ms:
-        raise LedgerError("a max-run applies, but its length is not reported: upgrade the nodes and the quorate command")
-    return min(bounds_ms) / 1000
+        bounds += [int(quota["max_run_ms"]) / 1000 for quota in standing["quotas"] if quota.get("max_run_ms")]
+    return bounds
 
 
 def unique_key(job: str) -> str:

@@ -363,6 +363,13 @@ def test_a_max_run_refuses_limits_or_cancels_a_job(stubs: Stubs, node: Nodes) ->
     assert stubs.controller.holds() == {"3": "1"}
 
 
+def test_a_max_run_applies_to_a_scope_that_the_first_job_creates(stubs: Stubs, node: Nodes) -> None:
+    node.run("quota", "set", "acme", "vcpus", "8", "--max-run=90m")
+    node.run("rule", "put", "accounts", "--scope=acme", "--template=enterprise", "--auto-create")
+    assert stubs.commands(job("1", 1, Account="new", TimeLimit="2:00:00")).count("max-run of 90 min") == 1
+    assert stubs.released(job("2", 1, Account="new", TimeLimit="1:00:00")) == ["2"]
+
+
 def test_a_job_that_started_without_the_max_run_runs_on_and_stays_counted(stubs: Stubs, node: Nodes) -> None:
     node.run("reserve", "acme/ml:vcpus=1", "--commit", "--for=4m", "--job=slurm/hpc/1")
     node.run("quota", "set", "acme", "vcpus", "8", "--max-run=1h")
