@@ -68,10 +68,14 @@ impl Write {
             let response = QuotasClient::new(channel).create_scope(request).await?.into_inner();
             return Ok(Answer::Granted { replayed: response.replayed });
         }
+        let atomic = matches!(self.kind, Kind::AtomicBatch);
+        let (request_id, own_id) =
+            if atomic { (request_id, String::new()) } else { (String::new(), request_id) };
+        let create = v1::CreateScopeRequest { request_id: own_id, ..create };
         let command = Some(v1::batch_command::Command::CreateScope(create));
         let request = v1::BatchRequest {
             request_id,
-            atomic: matches!(self.kind, Kind::AtomicBatch),
+            atomic,
             commands: vec![v1::BatchCommand { tag: 0, command }],
             ..Default::default()
         };

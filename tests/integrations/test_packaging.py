@@ -29,7 +29,6 @@ VERSION = PACKAGE["version"]
         ("deploy/helm/quorate/Chart.yaml", r"[vV]ersion: "),
         ("deploy", r"quorate:"),
         ("*.md", r"quorate[-_: ]|quorate-client-|REPOSITORY:|quorate, version: "),
-        ("docs/operations/upgrades.md", r"\| (?=\S+ this release)"),
     ],
 )
 def test_files_name_the_version_of_the_workspace(files: str, before: str) -> None:

@@ -4,6 +4,7 @@
 
 use clap::{Args, Subcommand};
 use quorate_client::v1;
+use quorate_ledger::value::version::OLDEST_SERVED;
 
 use super::{provision, settings};
 use crate::call::context::Context;
@@ -277,6 +278,11 @@ fn upgrade_hint(nodes: &[v1::NodeStatus]) -> Option<String> {
     // Without `--to`, the node that is asked takes the newest version of its own release.
     let is_mixed = nodes.iter().any(|node| node.max_cluster_version > supported);
     let to = if is_mixed { format!(" --to {supported}") } else { String::new() };
+    if is_formed && current < OLDEST_SERVED && supported >= OLDEST_SERVED {
+        return Some(format!(
+            "warning: the cluster is at version {current} and takes no commands until you run: quorate cluster upgrade{to}"
+        ));
+    }
     (is_formed && supported > current).then(|| {
         format!(
             "every member supports cluster version {supported}; to use it, run: quorate cluster upgrade{to}"
@@ -433,13 +439,15 @@ mod tests {
             max_cluster_version,
             ..node(1, role, 3, 90)
         };
-        let leader = at(v1::Role::Leader, 12, 13);
-        assert_eq!(row(&nodes(std::slice::from_ref(&leader)), 1)[11..13], ["12", "13"]);
+        let old = upgrade_hint(&[at(v1::Role::Leader, 14, 17)]).expect("a warning");
+        assert!(old.ends_with("takes no commands until you run: quorate cluster upgrade"), "{old}");
+        let leader = at(v1::Role::Leader, 16, 17);
+        assert_eq!(row(&nodes(std::slice::from_ref(&leader)), 1)[11..13], ["16", "17"]);
         let hint = |other| upgrade_hint(&[leader.clone(), other]);
-        assert!(hint(at(v1::Role::Follower, 12, 13)).is_some_and(|hint| hint.contains("version 13")));
-        assert!(hint(at(v1::Role::Follower, 12, 14)).is_some_and(|hint| hint.ends_with("--to 13")));
-        assert_eq!(hint(at(v1::Role::Follower, 12, 12)), None);
-        assert_eq!(hint(at(v1::Role::Follower, 13, 13)), None);
+        assert!(hint(at(v1::Role::Follower, 16, 17)).is_some_and(|hint| hint.contains("version 17")));
+        assert!(hint(at(v1::Role::Follower, 16, 18)).is_some_and(|hint| hint.ends_with("--to 17")));
+        assert_eq!(hint(at(v1::Role::Follower, 16, 16)), None);
+        assert_eq!(hint(at(v1::Role::Follower, 17, 17)), None);
         assert_eq!(hint(at(v1::Role::Unreachable, 0, 0)), None);
     }
 

@@ -16,6 +16,7 @@ use quorate_engine::backup::ownership::{LedgerId, locate};
 use quorate_engine::backup::restore::{Restored, restore};
 use quorate_engine::backup::roll_forward::{RollForward, Target};
 use quorate_engine::backup::verify::Verified;
+use quorate_ledger::value::version::OLDEST_SERVED;
 use serde_json::json;
 
 use crate::args::times::Bound;
@@ -272,8 +273,13 @@ impl RestoreArgs {
         } else {
             ""
         };
+        let upgrade = if backup.header.version < OLDEST_SERVED {
+            "\nthen: quorate cluster upgrade; at the backup's version the cluster takes no commands"
+        } else {
+            ""
+        };
         Ok(output.line(&format!(
-            "restored: node {} at revision {revision} ({}), in {}\nleft out: anything that was decided later\nnext: {next}; the cluster begins epoch {epoch}{place}",
+            "restored: node {} at revision {revision} ({}), in {}\nleft out: anything that was decided later\nnext: {next}; the cluster begins epoch {epoch}{place}{upgrade}",
             config.node_id,
             utc(reached.time),
             config.data_dir.display()
