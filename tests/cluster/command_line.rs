@@ -2,6 +2,7 @@
 
 use crate::harness::{Cluster, Directory, Finished, Node, run, run_line};
 use crate::history::all_events;
+use crate::relay::Relay;
 
 /// Runs verbs against one cluster.
 pub struct Shell {
@@ -216,7 +217,7 @@ async fn a_cluster_that_does_not_run_is_an_error_with_advice() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_cluster_without_a_majority_tells_that_the_outcome_is_unknown_and_a_repeat_tells_the_rest() {
+async fn a_command_is_not_sent_to_a_cluster_without_a_majority() {
     let mut cluster = Cluster::of_three().await;
     let shell = Shell::new(&cluster);
     shell.answer("scope create acme").await;
@@ -225,16 +226,28 @@ async fn a_cluster_without_a_majority_tells_that_the_outcome_is_unknown_and_a_re
     for at in (0..3).filter(|at| *at != leader) {
         cluster.nodes[at].kill();
     }
-    let finished = shell.run("--timeout 2s reserve acme:memory_gb=40").await;
-    assert_eq!(finished.code, Some(1), "{finished:?}");
-    let repeat = finished.stderr.lines().find(|line| line.trim_start().starts_with("quorate --request-id"));
-    let repeat = repeat.unwrap_or_else(|| panic!("how to repeat is not in {finished:?}")).trim();
-    let words: Vec<_> =
-        repeat.split(' ').skip(1).filter(|word| *word != "--timeout" && *word != "2s").collect();
+    shell.failure("--timeout 2s reserve acme:memory_gb=40", 1, &["no node answered"]).await;
     for at in (0..3).filter(|at| *at != leader) {
         cluster.start_node(at);
     }
     cluster.leader().await;
+    assert_eq!(shell.json("quota get acme memory_gb").await["quota"]["counters"]["held"], "0");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_lost_answer_leaves_the_outcome_unknown_and_a_repeat_tells_it() {
+    let cluster = Cluster::of_three().await;
+    let shell = Shell::new(&cluster);
+    shell.answer("scope create acme").await;
+    shell.answer("quota set acme memory_gb 100").await;
+    let relay = Relay::losing_answers_after(b"memory_gb", cluster.nodes[0].client_address()).await;
+    let relayed = Shell { endpoints: relay.address.clone(), ..Shell::new(&cluster) };
+    let finished = relayed.run("--timeout 5s reserve acme:memory_gb=40").await;
+    assert_eq!(finished.code, Some(1), "{finished:?}");
+    let repeat = finished.stderr.lines().find(|line| line.trim_start().starts_with("quorate --request-id"));
+    let repeat = repeat.unwrap_or_else(|| panic!("how to repeat is not in {finished:?}")).trim();
+    let repeat = repeat.replace(&relay.address, &shell.endpoints).replace(" --timeout 5s", "");
+    let words: Vec<_> = repeat.split(' ').skip(1).collect();
     for _ in 0..2 {
         let again = run(&shell.directory, &words).await;
         assert_eq!(again.code, Some(0), "{again:?}");

@@ -68,6 +68,7 @@ mod proofs;
 mod quarter;
 mod race;
 mod reads;
+mod relay;
 mod released;
 mod rules;
 mod scoped_holds;
