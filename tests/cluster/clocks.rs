@@ -11,6 +11,7 @@ use uuid::Uuid;
 use crate::harness::{Cluster, Directory, Finished, Settings, eventually, run_under};
 use crate::history::{History, all_events, create_scope, line, release, reserve, reserve_for};
 use crate::load;
+use crate::relay::Relay;
 
 const HOUR_MS: u64 = 3_600_000;
 
@@ -186,9 +187,9 @@ async fn with_tools_the_client_replaces_a_refused_id_once_and_never_one_of_unkno
     let other = cluster.client(0);
     create(&other, other.new_request_id().await.expect("an id"), "third").await.expect("made");
 
-    // What is sent first is lost on the way, and the node refuses the id at the second attempt.
-    let lossy = tokio::net::TcpListener::bind("127.0.0.1:0").await.expect("a free port");
-    let endpoints = [lossy.local_addr().expect("bound").to_string(), cluster.nodes[0].client_address()];
+    // The answer to the first attempt is lost, and the node refuses the id at the second attempt.
+    let relay = Relay::losing_answers_after(b"fourth", cluster.nodes[0].client_address()).await;
+    let endpoints = [relay.address, cluster.nodes[0].client_address()];
     let client = Client::new(&endpoints, Default::default()).expect("a client");
     let mut ids = Vec::new();
     let send = |id| {

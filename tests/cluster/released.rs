@@ -24,10 +24,15 @@ pub async fn single(version: Version) -> Cluster {
 
 /// Kills all nodes, and starts this release on their data. It leaves the cluster version as it is.
 pub async fn replace_all(cluster: &mut Cluster) {
+    restart_on_this_release(cluster);
+    cluster.leader().await;
+}
+
+/// The same without waiting for a leader, whose status a secured cluster tells only for a token.
+pub fn restart_on_this_release(cluster: &mut Cluster) {
     for node in &mut cluster.nodes {
         node.kill();
         node.run_as(env!("CARGO_BIN_EXE_quorate").into());
     }
     (0..cluster.nodes.len()).for_each(|at| cluster.start_node(at));
-    cluster.leader().await;
 }

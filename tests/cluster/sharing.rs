@@ -129,7 +129,11 @@ async fn places_and_notices_survive_the_leader_a_restart_and_a_restore() {
     drop(renew(&mut cluster, &[11]));
     let shell = restore_all(&mut cluster, &shell, &backup).await;
     let mut before = before;
-    before[1][0]["epoch_id"] = cluster.nodes[0].told().await.epoch_id.into();
+    let epoch_id = cluster.nodes[0].told().await.epoch_id;
+    before[1][0]["epoch_id"] = epoch_id.into();
+    for waiter in before[0].as_array_mut().expect("waiters") {
+        waiter["hold"]["epoch_id"] = epoch_id.into();
+    }
     assert_eq!(standing(&cluster).await, before);
 
     let api = Api::of(&cluster.nodes[0]);

@@ -366,7 +366,7 @@ mod upgrade {
     #[ignore = "needs datefudge and QUORATE_RELEASED_BIN; run scripts/check.sh compat-upgrade"]
     async fn on_demand_each_customer_pays_once_and_cannot_lower_its_bill() {
         let (mut site, mut customers) = start_at_version_15().await;
-        site.install_this_release().await;
+        site.install_this_release();
         site.text("admin", "cluster upgrade").await;
         // Version 15 billed the use of the pack again. This corrects that, so the journal omits it.
         site.text("billing", "credit add llm/packs cost_usd 12 --name twice --discount").await;

@@ -61,8 +61,8 @@ impl Site {
     }
 
     /// Replaces the last release, on the nodes and on the command line.
-    pub async fn install_this_release(&mut self) {
-        released::replace_all(&mut self.cluster).await;
+    pub fn install_this_release(&mut self) {
+        released::restart_on_this_release(&mut self.cluster);
     }
 
     async fn run_on(&self, nodes: &[Node], role: &str, words: &str) -> Finished {
