@@ -87,12 +87,13 @@ async fn a_key_outlives_failover_compaction_and_restart_and_its_events_verify() 
         assert_eq!(shell.json(words).await["replayed"], true, "{words}");
     }
     assert!(shell.answer(&verbs[3]).await.contains("until 2 h after the first attempt"));
-    shell.failure("reserve acme:vcpus=20000 --key denied", 3, &["short by"]).await;
+    assert_eq!(shell.json("reserve acme:vcpus=20000 --key denied").await["replayed"], false);
     shell.failure(&verbs[3].replace("+2h", "+3h"), 4, &["key reused", "\"loan\"", "another command"]).await;
     for other in [format!("batch -f {two} --key each"), format!("batch -f {one} --atomic --key each")] {
         shell.failure(&other, 4, &["key reused", "\"each\""]).await;
     }
-    assert_eq!(cluster.converge().await.0, revision + 1);
+    // Only the denied request was decided again.
+    assert_eq!(cluster.converge().await.0, revision + 2);
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -122,6 +122,7 @@ class Kube:
     def __init__(self, server: ApiServer, nodes: Nodes, name: str, stack: ExitStack) -> None:
         self.server, self.nodes, self.name, self.stack = server, nodes, name, stack
         self.program = PROGRAM
+        self.endpoints = nodes.endpoints
         self.address = free_address(stack)
         self.counted: list[str] = []
         replica = f"kube-{secrets.token_hex(4)}"
@@ -152,7 +153,7 @@ class Kube:
             f"--webhook-cert={self.certificate}",
             f"--webhook-key={self.key}",
             f"--kubeconfig={self.kubeconfig}",
-            f"--endpoints={self.nodes.endpoints}",
+            f"--endpoints={self.endpoints}",
             *(f"--count={kind}" for kind in self.counted),
         ]
 

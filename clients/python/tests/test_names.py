@@ -15,7 +15,7 @@ def test_a_name_is_free_again_where_a_key_is_replayed(cluster: Cluster, client: 
     for _ in range(2):
         with pytest.raises(Denied) as denial:
             client.reserve(seat, name="bob", key=f"{scope}/bob")
-    assert denial.value.replayed
+    assert not denial.value.replayed
     client.renew(ada, 600)
     client.commit(ada)
     client.release(ada)

@@ -76,7 +76,8 @@ describe("three real nodes", () => {
     await assert.rejects(reserve("ada"), { reason: "HOLD_NAME_TAKEN" });
     await assert.rejects(reserve("bob", "named-bob"), { reason: "DENIED" });
     await client.ledger.release({ holdScope: "named", holdName: "ada" });
-    await assert.rejects(reserve("bob", "named-bob"), { reason: "DENIED", replayed: true });
+    assert.equal((await reserve("bob", "named-bob")).replayed, false);
+    await client.ledger.release({ holdScope: "named", holdName: "bob" });
     assert.ok((await reserve("ada", "named-ada")).holdEnded);
     assert.notEqual((await reserve("ada")).holdId, first.holdId);
   });

@@ -6,7 +6,7 @@ use futures_util::{StreamExt as _, stream};
 use super::*;
 
 #[tokio::test(flavor = "multi_thread")]
-async fn a_flood_of_keyed_denials_refuses_only_its_tenant() {
+async fn a_flood_of_keyed_rejections_refuses_only_its_tenant() {
     let (_cluster, admin) = closed(HTTP).await;
     let scopes = ["one", "two"].map(|path| {
         [json!({"create_scope": {"path": path}}), json!({"set_quota": set_quota(path, "memory_gb", 1)})]
@@ -16,7 +16,11 @@ async fn a_flood_of_keyed_denials_refuses_only_its_tenant() {
     let (one, two) = (admin.key("one", "consumer", "one").await, admin.key("two", "consumer", "two").await);
     let keyed = |scope: &str, amount: &str, key: u32| json!({"key": key.to_string(), "lines": [{"scope": scope, "resource": "memory_gb", "amount": amount}]});
     for key in 0..30 {
-        let answer = one.call("Reserve", keyed("one", "2", key)).await;
+        let denial = one.call("Reserve", keyed("one", "2", key)).await;
+        assert!(denial.body.to_string().contains("DENIED"), "a denial takes no key: {denial:?}");
+    }
+    for key in 0..30 {
+        let answer = one.call("Reserve", keyed("one/missing", "1", key)).await;
         assert_eq!(answer.body.to_string().contains("has used its share"), key >= 5, "{key}: {answer:?}");
     }
     two.ok("Reserve", keyed("two", "1", 0)).await;

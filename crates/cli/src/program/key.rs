@@ -13,8 +13,7 @@ pub(super) const NOT_A_COMMAND: &str =
     "--key is for commands that change the ledger: this one changes nothing, leave it out";
 
 fn flag() -> Arg {
-    let help =
-        "Idempotency key, such as an order's id: a repeat of this command with it gets the first outcome";
+    let help = "Idempotency key, such as an order's id: a repeat of this command with it gets the first outcome, unless that was a denial";
     Arg::new(ID).long("key").value_name("TEXT").value_parser(parse).help(help)
 }
 

@@ -54,6 +54,20 @@ impl Error {
         ) || matches!(self.precondition(), reason::HOLD_CHANGED | reason::KEY_REUSED)
     }
 
+    /// Whether only a lack of capacity or a lock stands against the command.
+    pub(crate) fn is_denial(&self) -> bool {
+        matches!(
+            self,
+            Self::Ledger(ClientError::Rejected { rejection: Some(rejection), .. })
+                if quorate_describe::is_denial(rejection)
+        )
+    }
+
+    /// Whether this is the rejection of an earlier attempt.
+    pub(crate) fn is_replayed(&self) -> bool {
+        matches!(self, Self::Ledger(error) if error.is_replayed())
+    }
+
     /// The name of the precondition that failed, or "".
     pub(crate) fn precondition(&self) -> &str {
         match self.reason() {

@@ -159,7 +159,12 @@ impl Requests<'_> {
                 self.holds.changed("queue", None).map(|()| EnqueueOutcome::Done)
             }
             Err(error) if error.is_transient() => Err(error),
-            Err(error) if !error.is_lost_race() => Ok(EnqueueOutcome::KeySpent(Some(error))),
+            // Another replica may be granted under this key next, and a new key would disown its hold. Where a denial
+            // does use up the key, as at cluster version 16, the next try gets a replay.
+            Err(error) if error.is_denial() && !error.is_replayed() => Err(error),
+            Err(error) if !error.is_denial() && !error.is_lost_race() => {
+                Ok(EnqueueOutcome::KeySpent(Some(error)))
+            }
             _ if self.holds.list().await?.holds.iter().any(|hold| hold.key == key) => {
                 Ok(EnqueueOutcome::Done)
             }

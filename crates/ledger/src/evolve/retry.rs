@@ -41,6 +41,11 @@ impl State {
 
     /// Remembers the outcome under a key, for the window that holds now. Its last event was just folded.
     pub(crate) fn remember_key(&mut self, key: &Key, fingerprint: KeyFingerprint, verdict: Verdict) {
+        // A retry under the same key must be granted once there is capacity.
+        if verdict.as_ref().is_err_and(|rejection| rejection.is_denial()) && self.has(rules::UNKEYED_DENIALS)
+        {
+            return;
+        }
         let revision = self.revision;
         if let Ok(grant) = &verdict
             && self.has(rules::BATCH_HOLD_KEYS)

@@ -179,6 +179,24 @@ pub enum Rejection {
 }
 
 impl Rejection {
+    /// Whether the command is valid, and only a lack of capacity or a lock stands against it.
+    pub(crate) fn is_denial(&self) -> bool {
+        match self {
+            Self::Denied(_) | Self::Unbookable { .. } | Self::Locked(_) => true,
+            Self::PartFailed { rejection, .. } => rejection.is_denial(),
+            _ => false,
+        }
+    }
+
+    /// Whether [`State::assume_renewals`](crate::State::assume_renewals) may change it.
+    pub fn may_await_expiry(&self) -> bool {
+        match self {
+            Self::Denied(all) => all.iter().any(Blocking::may_await_expiry),
+            Self::PartFailed { rejection, .. } => rejection.may_await_expiry(),
+            _ => false,
+        }
+    }
+
     /// How many things it names, beyond one.
     pub(crate) fn items(&self) -> usize {
         match self {
@@ -327,6 +345,11 @@ pub struct BookingConflict {
 }
 
 impl Blocking {
+    /// Whether `fits_at` may rely on the expiry of a hold.
+    pub(crate) fn may_await_expiry(&self) -> bool {
+        self.fits_at.is_some() && !self.held.is_zero() && !self.rule.is_pacing()
+    }
+
     /// The warning that a quota admits nothing.
     pub(crate) fn zero_limit(quota: QuotaName) -> Self {
         let [limit, used, held, requested, shortfall] = [Decimal::ZERO; 5];

@@ -154,3 +154,29 @@ pub(crate) const RUNS_FIT_CUTS: Since = Since(16);
 pub(crate) const PACKS_BEFORE_MARKUPS: Since = Since(16);
 /// A prepaid balance or a pack need not cover the past use of a scope that moves in.
 pub(crate) const PREPAID_ROOM: Since = Since(16);
+/// A call that has no list price pays its reported cost, and a call that draws a pack needs list prices.
+pub(crate) const REPORTED_COST_BY_DEFAULT: Since = Since(17);
+/// Prices by label make a price required, unless it is declared optional.
+pub(crate) const UNLISTED_LABELS_REFUSED: Since = Since(17);
+/// Backdated usage counts in no period that began after it.
+pub(crate) const BACKDATED_PERIODS: Since = Since(17);
+/// The cost that a pack pays needs no capacity under the customer's limit, and a pack that cannot be used is refused.
+pub(crate) const USABLE_PACKS: Since = Since(17);
+/// A statement shows its discounts apart from its payments.
+pub(crate) const STATED_DISCOUNTS: Since = Since(17);
+/// A denial is not remembered under its idempotency key.
+pub(crate) const UNKEYED_DENIALS: Since = Since(17);
+/// An export lists exceptions apart from their quotas. It decides no command.
+pub(crate) const EXPORTED_EXCEPTIONS: Since = Since(17);
+/// An alert on a budget gauges what was spent, in the fullest of its limit and its caps.
+pub(crate) const SPEND_ALERTS: Since = Since(17);
+/// Under `each-within-parent`, a limit from a rule may exceed the limit above, which binds anyway.
+pub(crate) const UNNESTED_TIERS: Since = Since(17);
+/// A raise retries the clamped quotas below it.
+pub(crate) const RETRIED_CLAMPS: Since = Since(17);
+/// The role `admin` has `own_limit` only at the top.
+pub(crate) const CAPPED_ADMINS: Since = Since(17);
+/// In a new ledger, the monthly cost of a shipped tier is its price, and no limit.
+pub(crate) const PRICED_TIERS: Since = Since(17);
+/// An upgrade gives the built-in resources the decimals of a new ledger.
+pub(crate) const UPGRADED_DECIMALS: Since = Since(17);

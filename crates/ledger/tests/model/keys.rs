@@ -20,6 +20,13 @@ struct Use {
 #[derive(Debug, Default)]
 pub struct Keys(Vec<Use>);
 
+fn is_denial(rejection: &Rejection) -> bool {
+    match rejection {
+        Rejection::PartFailed { rejection, .. } => is_denial(rejection),
+        other => matches!(other, Rejection::Denied(_) | Rejection::Locked(_)),
+    }
+}
+
 impl Keys {
     fn find(&self, key: &str, world: &World) -> Option<&Use> {
         let holds =
@@ -37,6 +44,9 @@ impl Keys {
     }
 
     pub fn remember(&mut self, keyed: &Command, reply: &Reply, world: &World) {
+        if world.version >= 17 && reply.verdict.as_ref().is_err_and(|rejection| is_denial(rejection)) {
+            return;
+        }
         let hold = match (&keyed.action, reply.verdict.as_ref().map(|grant| grant.what)) {
             (Action::Reserve(_), Ok(Granted::Hold { hold, .. })) => Some(hold),
             (Action::Batch(batch), Ok(_)) if world.version >= 16 => {

@@ -68,7 +68,7 @@ impl Problem {
             reason::VERSION_MISMATCH | reason::TEMPLATE_VERSION_MISMATCH if has_precondition => {
                 self.status = StatusCode::PRECONDITION_FAILED;
             }
-            // A retry under the same key would get the same denial after any wait.
+            // The same request would be replayed again after any wait.
             reason::DENIED if !self.is_replayed() => {
                 let fits_at = self.message.rejection.as_ref().and_then(fits_at_ms);
                 self.retry_after = fits_at.map(|ms| Duration::from_millis(ms.saturating_sub(now_ms)));

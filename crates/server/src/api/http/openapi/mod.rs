@@ -132,7 +132,11 @@ fn operation(route: &Route, first: &Route, schemas: &mut Schemas) -> Value {
         );
     }
     let headers = [
-        ("key", "Idempotency-Key", "A repeat under this key gets the first outcome. 1 to 255 bytes."),
+        (
+            "key",
+            "Idempotency-Key",
+            "A repeat under this key gets the first outcome, unless that was a denial. 1 to 255 bytes.",
+        ),
         ("if_version", "If-Match", "The version that it must have, in quotes: the ETag of a GET."),
     ];
     for (field, name, description) in headers {
