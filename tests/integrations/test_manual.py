@@ -92,8 +92,7 @@ def test_the_examples_print_what_the_page_shows(page: str, node: Nodes, tmp_path
 @pytest.mark.gate
 def test_the_tutorial_leads_from_an_empty_ledger_to_a_verified_export(node: Nodes, tmp_path: Path) -> None:
     output = follow("docs/start/tutorial.md", node, tmp_path)
-    (expiry,) = re.findall(r"granted: .* until (\S+)", output)
-    assert f"short by 8; fits at {expiry}," in output
+    assert "short by 8; waiting can help" in output
     assert node.json("quota", "get", "acme/web", "api_calls")["quota"]["counters"]["used"] == "3000"
 
 
@@ -144,7 +143,7 @@ def test_resource_quotas_are_imported_shadowed_and_enforced(node: Nodes, tmp_pat
     assert output.count("applied: 8 changes") == 2, output
     node.run("diff", "-f", tmp_path / "plan.yaml")
 
-    node.run("quota", "set", "clusters/eu/web", "vcpus", "--patch", "--enforcement", "shadow")
+    node.run("quota", "set", "clusters/eu/web", "vcpus", "--enforcement", "shadow")
     node.run("apply", "-f", "-", "--under", "clusters/eu", stdin=manifests.read_text().replace("7500m", "9"))
     policy = node.json("quota", "get", "clusters/eu/web", "vcpus")["quota"]["policy"]
     assert (policy["limit"]["amount"], policy["enforcement"]) == ("9", "ENFORCEMENT_SHADOW")

@@ -58,8 +58,10 @@ async fn an_allocation_is_checked_granted_denied_and_released_once() {
     assert!(
         held["state"] == "held" && held["expires_at"].as_str().unwrap().parse::<jiff::Timestamp>().is_ok()
     );
-    let wait: u32 = http.post(ALLOCATIONS, memory("acme", 16)).await.header("retry-after").parse().unwrap();
-    assert!((3_000..=3_600).contains(&wait), "{wait}");
+    // A renewal would move the expiry of that hold.
+    let behind = http.post(ALLOCATIONS, memory("acme", 16)).await;
+    behind.problem(429, "DENIED", "waiting can help");
+    assert_eq!(behind.header("retry-after"), "");
 
     http.post("/api/v1/scopes/acme/quotas/memory_gb/lock", json!({"reason": "audit"})).await.expect(200);
     http.post(ALLOCATIONS, memory("acme/ml", 1)).await.problem(423, "LOCKED", "audit");
@@ -117,21 +119,39 @@ async fn without_a_quorum_a_node_lives_is_not_ready_and_answers_what_may_be_stal
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn replays_promise_neither_a_hold_that_has_ended_nor_a_wait() {
+async fn a_denial_leaves_its_key_free_and_a_replay_promises_no_hold_that_has_ended() {
     let (_cluster, http) = of(1, ON).await;
     quota(&http, "acme", 1).await;
     let [ada, bob] = ["ada", "bob"].map(|key| http.with("idempotency-key", key));
     let seat = json!({"lines": [memory("acme", 1)], "ttl": "1h", "name": "a/b"});
     ada.post(ALLOCATIONS, seat.clone()).await.expect(201);
     http.post(ALLOCATIONS, seat.clone()).await.problem(409, "HOLD_NAME_TAKEN", "a/b");
-    assert_ne!(bob.post(ALLOCATIONS, memory("acme", 1)).await.header("retry-after"), "");
+    bob.post(ALLOCATIONS, memory("acme", 1)).await.expect(429);
     let release = "/api/v1/hold-names/acme/a%2Fb/release";
     http.post(release, json!({})).await.expect(200);
     http.post(release, json!({})).await.problem(404, "UNKNOWN_HOLD_NAME", "a/b");
 
     assert_has(&ada.post(ALLOCATIONS, seat).await.expect(201), json!({"replayed": true, "hold_ended": true}));
-    let again = bob.post(ALLOCATIONS, memory("acme", 1)).await;
-    let detail = again.problem(429, "DENIED", "use a new key")["detail"].to_string();
+    for is_replayed in [false, true] {
+        let again = bob.post(ALLOCATIONS, memory("acme", 1)).await.expect(201);
+        assert_has(&again, json!({"replayed": is_replayed}));
+    }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn retry_after_is_the_end_of_a_run_time_and_not_of_a_heartbeat() {
+    let (_cluster, http) = of(1, ON).await;
+    quota(&http, "acme", 1).await;
+    let job = json!({"lines": [memory("acme", 1)], "ttl": "10m", "run": "2h"});
+    http.post("/api/v1/holds", job).await.expect(200);
+    let wait: u32 = http.post(ALLOCATIONS, memory("acme", 1)).await.header("retry-after").parse().unwrap();
+    assert!((3_600..=7_200).contains(&wait), "{wait}");
+
+    let request_id = quorate::client::new_request_id().to_string();
+    let request = json!({"lines": [memory("acme", 1)], "request_id": request_id});
+    http.post("/api/v1/holds", request.clone()).await.expect(429);
+    let again = http.post("/api/v1/holds", request).await;
+    let detail = again.problem(429, "DENIED", "replayed")["detail"].to_string();
     assert!(!detail.contains("fits at") && !detail.contains("waiting"), "{detail}");
     assert_eq!(again.header("retry-after"), "");
 }

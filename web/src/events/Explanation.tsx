@@ -120,7 +120,7 @@ function Hidden({ blocking, children }: Props) {
   );
 }
 
-function Outlook({ blocking: { rule, fits_at, waiting_can_help }, at }: { blocking: Blocking; at?: Time }) {
+function Outlook({ blocking: { rule, held, fits_at, waiting_can_help }, at }: { blocking: Blocking; at?: Time }) {
   useStore(seconds);
   if (!fits_at)
     return (
@@ -130,10 +130,13 @@ function Outlook({ blocking: { rule, fits_at, waiting_can_help }, at }: { blocki
           : `Waiting cannot help: raise the ${rule === "guaranteed" ? "guarantee" : rule?.endsWith("cap") ? "cap" : "limit"} or ask for less.`}
       </>
     );
+  // An event assumes that holds expire, and an answer does not.
+  const needsExpiry = Boolean(at) && Number(held) > 0 && rule !== "rate" && !rule?.endsWith("cap");
   if (!at || Date.parse(fits_at) > now())
     return (
       <>
-        Expected to fit <In time={fits_at} />.
+        Expected to fit <In time={fits_at} />
+        {needsExpiry ? ", if no hold is renewed." : "."}
       </>
     );
   return <>Room was expected {roughDuration(Math.max(Date.parse(fits_at) - Date.parse(at), 1000), 2)} later.</>;

@@ -119,6 +119,7 @@
 //! show PATH RESOURCE                counters, policy, clocks, schedule and credits
 //! show scope PATH; show tree PATH; show hold HOLD; show template NAME; show transfers; show deadline
 //! show bookings; show principals; show rules; show explain PATH; show incidents; show outbox
+//! show upgrade                      what an upgrade to the newest version changes
 //! show queue PATH; show pool PATH RESOURCE
 //! show drift PATH                   where quotas are not what the template of the scope says
 //! show holders PATH RESOURCE N      the holds that take most
@@ -133,6 +134,7 @@ mod bounds;
 mod cash;
 mod check;
 mod coverage;
+mod denials;
 mod driver;
 mod edits;
 mod escalation;
@@ -147,6 +149,7 @@ mod parse_access;
 mod parse_automation;
 mod parse_increase;
 mod parse_time;
+mod planned_exceptions;
 mod planning;
 mod pool;
 mod pool_planning;
@@ -274,6 +277,11 @@ scripts! {
     a_root_is_renamed_with_its_holds: "rename_root",
     decimals_rise_and_no_amount_changes: "update_resource",
     a_new_ledger_counts_to_the_byte: "new_ledger",
+    an_alert_on_a_budget_gauges_its_spend_in_the_fullest_cap: "alert_spend",
+    a_scope_follows_its_tier_when_the_limit_above_rises: "tier_limits",
+    the_cost_of_a_shipped_tier_is_its_price: "tier_prices",
+    a_tenants_admin_does_not_raise_its_own_limit: "auth_own_limit",
+    the_upgrade_to_17_lists_and_makes_its_changes: "upgrade_to_17",
     a_budget_is_spent_and_refunded_without_a_hold: "spending",
     a_budget_is_whole_again_in_each_period: "periods",
     periods_follow_the_local_calendar: "calendar",
@@ -329,6 +337,7 @@ scripts! {
     rules_follow_labels_and_moves: "rule_reshaping",
     what_is_set_by_hand_wins_over_a_rule: "rule_by_hand",
     a_patch_is_an_exception_and_the_rest_follows_the_tier: "rule_exceptions",
+    a_patch_changes_one_cap_and_the_others_follow_the_tier: "single_caps",
     each_part_of_a_charge_is_paid_once: "pay_once",
     the_credits_of_version_15_get_their_kinds: "pay_once_upgrade",
     no_payer_lowers_its_own_bill: "payer_rights",

@@ -255,7 +255,7 @@ async fn the_status_of_a_node_shows_that_its_clock_is_refused() {
 #[tokio::test]
 async fn a_denial_says_in_words_when_it_fits() {
     let mut bench = Bench::new().await;
-    let held = v1::ReserveRequest { ttl_ms: Some(600_000), ..reserve("6") };
+    let held = v1::ReserveRequest { run_ms: Some(600_000), ..reserve("6") };
     let held = bench.ledger.reserve(held).await.expect("room").into_inner();
     let denied = bench.ledger.reserve(reserve("6")).await.expect_err("no room");
     let at = quorate_describe::utc(held.expires_at_ms);
@@ -537,7 +537,7 @@ async fn an_exported_plan_changes_nothing_and_its_difference_is_told() {
         ..Default::default()
     };
     let applied = bench.quotas.apply_template(apply).await.expect("applied").into_inner();
-    assert_eq!((applied.template_version, applied.changed), (1, 6));
+    assert_eq!((applied.template_version, applied.changed), (1, 5));
     let drift = v1::GetDriftRequest::default();
     assert_eq!(bench.quotas.get_drift(drift.clone()).await.expect("drift").into_inner().drifts, []);
     let mut plan = {

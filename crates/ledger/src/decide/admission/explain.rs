@@ -14,7 +14,7 @@ use crate::{
 
 /// How many of the holds that expire next are looked at to tell when there will be room. A denial
 /// must not cost more the more holds there are.
-const DEADLINES: usize = 256;
+pub(super) const DEADLINES: usize = 256;
 
 /// How many of their lines, of what was denied.
 const LINES: usize = 1024;
@@ -32,7 +32,7 @@ pub(super) fn blocking(
     admission: Admission,
 ) -> Option<Blocking> {
     let (used, held) = charge.taken(cx);
-    let (growth, hold) = (charge.asked(admission), admission.hold);
+    let (growth, hold) = (charge.asked_of_limit(admission), admission.hold);
     let width = cx.state.width();
     let number = |units: i128| {
         (width == Width::Wide || units <= width.max_total()).then(|| limit.total(units).number())
@@ -67,8 +67,8 @@ pub(super) fn with_times(
         if blocking.rule.is_pacing() {
             return blocking;
         }
-        let asked = charge.asked(admission);
-        let fits_at = fits_at(cx, charge, asked, &expiries);
+        let asked = charge.asked_of_limit(admission);
+        let fits_at = fits_at(cx, charge, asked, expiries.at(charge));
         let for_good = for_good(cx, charge, hold);
         let most = charge.quota().and_then(|quota| {
             // Clocks stop when so little is taken.
@@ -132,11 +132,17 @@ struct Moment {
     limit: i128,
 }
 
-/// The earliest time at which a charge fits if nothing else happens, as far as it is known.
-fn fits_at(cx: Context<'_>, charge: &Charge<'_>, asked: i128, expiries: &Expiries) -> Option<LogTime> {
+/// The earliest time at which a charge fits if nothing else happens, as far as it is known. `expiries` are the
+/// units that holds give back, by time.
+pub(super) fn fits_at(
+    cx: Context<'_>,
+    charge: &Charge<'_>,
+    asked: i128,
+    expiries: &[(LogTime, i128)],
+) -> Option<LogTime> {
     let quota = charge.quota()?;
     let mut moments: BTreeMap<LogTime, Moment> = BTreeMap::new();
-    for (time, freed) in expiries.at(charge) {
+    for (time, freed) in expiries {
         moments.entry(*time).or_default().freed += freed;
     }
     add_changes(

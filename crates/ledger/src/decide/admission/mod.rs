@@ -5,6 +5,8 @@ pub(super) mod charge;
 pub(super) mod explain;
 mod label_caps;
 pub(super) mod overflow;
+mod packs;
+mod renewed_holds;
 pub(crate) mod run_cost;
 
 use std::num::NonZeroU64;
@@ -176,6 +178,9 @@ pub(super) fn admit<'a>(
         cost = label_caps::recorded_labels(step);
     }
     run_cost::deduct_victims(cx, step);
+    if cost.is_some() && admission.is_checked {
+        packs::deduct(cx, step, admission);
+    }
 
     // Limits, caps and rates, at each account.
     let (mut touched, mut findings) = (Vec::with_capacity(step.charges.len()), Findings::default());

@@ -115,6 +115,9 @@ impl Service {
 
         let look = |state: &State, applied: &ledger::Applied, revision| {
             let mut verdict = applied.outcomes.first().expect("it has one outcome").verdict.clone();
+            if let Err(rejection) = &mut verdict {
+                state.assume_renewals(rejection, time);
+            }
             caller.sight.verdict(&mut verdict);
             let granted = if verdict.is_ok() { &lines[..] } else { &[] };
             let blocking = match verdict.as_ref().map_err(|rejection| &**rejection) {

@@ -171,6 +171,12 @@ impl Answers<'_> {
         self.position += 1;
         let Outcome { revision, replayed, mut verdict } =
             self.decided.next().expect("each has an outcome")?;
+        if let Err(rejection) = &mut verdict
+            && rejection.may_await_expiry()
+        {
+            let now = self.service.node.log_time();
+            self.service.node.state().assume_renewals(rejection, now);
+        }
         self.caller.sight.verdict(&mut verdict);
         let grant = verdict.map_err(|rejection| Failure::rejected(rejection, revision, replayed))?;
         let mut done = CommandResult::new(grant, revision, replayed);

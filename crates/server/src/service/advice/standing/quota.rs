@@ -41,7 +41,10 @@ pub(super) fn standing(
         amount = if is_less { available } else { available.plus(least) };
         refusal = probe.check(amount).err();
     }
-    refusal.iter_mut().for_each(|refusal| sight.rejection(refusal));
+    if let Some(refusal) = &mut refusal {
+        state.assume_renewals(refusal, probe.now);
+        sight.rejection(refusal);
+    }
     match refusal {
         Some(Rejection::Denied(mut all)) => {
             // Only a caller who could learn it from a dry run may compare a hidden limit with a visible one.

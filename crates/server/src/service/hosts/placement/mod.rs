@@ -141,6 +141,9 @@ fn examine(
     if preemptible && verdict.as_ref().is_err_and(|rejection| matches!(**rejection, Rejection::Denied(_))) {
         verdict = run.check_preemptible(reserve).map(|()| Grant::plain(Granted::Done)).map_err(Box::new);
     }
+    if let Err(rejection) = &mut verdict {
+        run.state.assume_renewals(rejection, run.now);
+    }
     sight.verdict(&mut verdict);
     let mut finding = Finding { verdict, headroom: Vec::new(), count: Count::default() };
     if matches!(finding.rejection(), None | Some(Rejection::Denied(_) | Rejection::Locked(_))) {

@@ -159,6 +159,7 @@ impl Service {
         }
         let place = ranked(&state, sight, waiter.lines[0].scope).find(|(_, other)| other.id == id);
         let obstacle = state.obstacle(waiter, now).and_then(|mut rejection| {
+            state.assume_renewals(&mut rejection, now);
             sight.rejection(&mut rejection);
             omit_expiries(&state, &mut rejection);
             let failure = Failure::rejected(Box::new(rejection), revision, false);
