@@ -162,11 +162,34 @@ def test_concurrent_reconciles_repair_each_key_once(acme: Nodes) -> None:
     assert reconcile(acme, inventory(acme, *items))["matching"] == 1102
 
 
-def test_a_tenant_reconciles_the_keys_of_any_principal_in_its_subtree_alone(acme: Nodes) -> None:
+def test_only_the_holds_of_the_caller_and_of_named_principals_are_repaired(acme: Nodes) -> None:
+    allocate(acme, older=1)
+    acme.env["QUORATE_TOKEN"] = acme.json("auth", "init")["token"]
+    tokens = {name: acme.json("auth", "key", "create", name, "--role", "admin")["token"] for name in ("vms", "pods")}
+    acme.env["QUORATE_TOKEN"] = tokens["pods"]
+    allocate(acme, pod=2, listed=3, same=4)
+    acme.run("reserve", "acme/ml:vcpus=5", "--commit", "--key", "labelled", "--label", "site=here")
+    acme.env["QUORATE_TOKEN"] = tokens["vms"]
+    allocate(acme, vm=6, leaked=7, same=8)
+
+    def repair(*flags: str, **fields: object) -> dict[str, float]:
+        reconcile(acme, inventory(acme, vm=6, listed=1) | fields, *ANYWAY, *flags)
+        return holds(acme)
+
+    found = reconcile(acme, inventory(acme, vm=6, listed=1), code=5)
+    assert (found["leaked"], found["missing"], found["skipped"]["other_principal"]) == (2, 0, 5)
+    assert repair() == {"older": 1, "pod": 2, "listed": 3, "same": 4, "labelled": 5, "vm": 6}
+    assert repair(owner_labels={"site": "here"}) == {"older": 1, "pod": 2, "listed": 3, "same": 4, "vm": 6}
+    assert repair("--principal", "pods") == {"older": 1, "listed": 1, "vm": 6}
+    assert repair(principals=["*"]) == {"listed": 1, "vm": 6}
+    assert "is no principal" in refusal(acme, inventory(acme) | {"principals": ["user:ada"]}, 2)
+
+
+def test_a_tenant_reconciles_the_keys_of_named_principals_in_its_subtree_alone(acme: Nodes) -> None:
     admin = acme.env["QUORATE_TOKEN"] = acme.json("auth", "init")["token"]
     tenant = acme.json("auth", "key", "create", "ml", "--role", "admin", "--scope", "acme/ml")["token"]
     allocate(acme, kept=2, leaked=1, released=1)
-    taken = inventory(acme, kept=2, released=1, missing=1, huge=500)
+    taken = inventory(acme, kept=2, released=1, missing=1, huge=500) | {"principals": ["*"]}
     acme.run("release", "--hold-key", "released")
     acme.env["QUORATE_TOKEN"] = tenant
     answer = reconcile(acme, taken, "--apply", code=4)

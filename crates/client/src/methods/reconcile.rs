@@ -14,6 +14,7 @@ impl Client {
         if message.apply {
             self.require(version::COMMANDS, self.deadline()).await?;
         }
+        self.check_fields(&message).await?;
         let repeat = if message.apply { Repeat::Change } else { Repeat::Read };
         call!(self, repeat, ledger.reconcile, message)
     }

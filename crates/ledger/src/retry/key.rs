@@ -50,6 +50,14 @@ impl Key {
         }
     }
 
+    /// Whether this is `unowned` as a principal's own key. The empty principal has the keys of an unsecured cluster.
+    pub fn is_of(&self, unowned: &Self, principal: &str) -> bool {
+        if principal.is_empty() {
+            return self.hash == unowned.hash;
+        }
+        super::key_shares::is_own(&self.hash, &unowned.hash, principal)
+    }
+
     /// As the caller gave it.
     pub fn as_str(&self) -> &str {
         &self.text

@@ -31,6 +31,11 @@ pub(super) fn own(hash: &KeyHash, identity: &Identity<'_>) -> KeyHash {
     own
 }
 
+/// Whether `hash` is what [`own`] makes of `unowned` for a principal, whatever its tenant.
+pub(super) fn is_own(hash: &KeyHash, unowned: &KeyHash, principal: &str) -> bool {
+    hash[..11] == owned(principal, unowned)[..11]
+}
+
 #[derive(Debug, Clone, Default)]
 pub(super) struct Shares(BTreeMap<TenantTag, u64>);
 

@@ -17,7 +17,7 @@ Read the revision first (quorate scope get SCOPE --output json), then list what 
     - key: vm-1
       lines: [{scope: acme/ml, resource: memory_gb, amount: 16GB}]
 
-Holds made, changed or released after that revision are left alone.
+Holds made, changed or released after that revision are left alone, and so are those of other principals.
 Exit code 5: there is drift, and --apply was not given. 4: a repair was refused.";
 
 #[derive(Debug, Args)]
@@ -30,6 +30,9 @@ pub struct ReconcileArgs {
     /// Compare only holds whose key begins with this [default: key_prefix of the file]
     #[arg(long, value_name = "TEXT", value_parser = clap::builder::NonEmptyStringValueParser::new())]
     key_prefix: Option<String>,
+    /// Also compare the holds of this principal, or with '*' all holds; may be given several times
+    #[arg(long = "principal", value_name = "NAME")]
+    principals: Vec<String>,
     /// Repair the drift
     #[arg(long)]
     apply: bool,
@@ -52,6 +55,7 @@ impl ReconcileArgs {
             subkeys: inventory.subkeys,
             owner_labels: inventory.owner_labels,
             skip_invalid: inventory.skip_invalid,
+            principals: [inventory.principals, self.principals].concat(),
         };
         if let Some(cluster) =
             request.key_prefix.strip_prefix("kube/").and_then(|rest| rest.strip_suffix('/'))
@@ -106,6 +110,7 @@ fn text(response: &v1::ReconcileResponse, is_applied: bool) -> String {
             (skipped.other_prefix, "with another key prefix"),
             (skipped.waiting, "waiting or preempted"),
             (skipped.other_owner, "of another owner"),
+            (skipped.other_principal, "of other principals (--principal includes them)"),
         ],
     ));
     lines.extend(counts(

@@ -46,6 +46,7 @@ pub(super) enum Skip {
     PartlyOutside,
     Waiting,
     OtherOwner,
+    OtherPrincipal,
 }
 
 /// Both sides of one key.
@@ -213,6 +214,7 @@ pub(super) fn compare(
             Some(Skip::PartlyOutside) => (&mut skipped.partly_outside, None),
             Some(Skip::Waiting) => (&mut skipped.waiting, None),
             Some(Skip::OtherOwner) => (&mut skipped.other_owner, None),
+            Some(Skip::OtherPrincipal) => (&mut skipped.other_principal, None),
             None if entry.takes_nothing && entry.holds.is_empty() => (&mut response.matching, None),
             None if held.0.is_empty() && entry.wanted.0.is_empty() => (&mut skipped.budgets, None),
             None if entry.matches(&held) => (&mut response.matching, None),

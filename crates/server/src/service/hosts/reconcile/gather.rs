@@ -13,6 +13,7 @@ use quorate_proto::v1;
 use super::changes::is_within;
 use super::compare::{Amounts, Entry, LiveHold, Skip, base_key, text};
 use super::lines::{Notes, amount};
+use super::owners::Owners;
 use super::{pause, reason_and_message, refusal};
 use crate::service::call::normalize::text;
 use crate::service::call::page::MOST_LOOKED_AT;
@@ -41,6 +42,7 @@ impl Service {
         let mut table = Table {
             root: &request.scope,
             request,
+            owners: Owners::new(caller.session.identity().principal, request)?,
             entries: BTreeMap::new(),
             skipped: Default::default(),
             notes: Notes::default(),
@@ -71,6 +73,7 @@ impl Service {
 struct Table<'a> {
     root: &'a str,
     request: &'a v1::ReconcileRequest,
+    owners: Owners<'a>,
     entries: BTreeMap<String, Entry>,
     skipped: v1::ReconcileSkipped,
     notes: Notes,
@@ -202,13 +205,23 @@ impl Table<'_> {
         if !state.lines_of(hold).any(is_inside) {
             return;
         }
-        let Some(full_key) = state.hold_key(hold.id).map(|named| named.key.as_str()) else {
+        let Some(named) = state.hold_key(hold.id) else {
             self.skipped.unkeyed += 1;
             return;
         };
+        let full_key = named.key.as_str();
         let key = base_key(full_key, self.request.subkeys);
         if !key.starts_with(self.request.key_prefix.as_str()) {
             self.skipped.other_prefix += 1;
+            return;
+        }
+        let has_other_owner = self.owners.are_contradicted_by(hold);
+        if !has_other_owner && !self.owners.include(hold, &named.key) {
+            match self.entries.get_mut(key).filter(|entry| entry.item.is_some()) {
+                // The hold may be that of the item, which must not be counted twice.
+                Some(entry) => entry.skip = Some(Skip::OtherPrincipal),
+                None => self.skipped.other_principal += 1,
+            }
             return;
         }
         let entry = self.entries.entry(key.to_owned()).or_default();
@@ -217,8 +230,7 @@ impl Table<'_> {
             entry.skip = Some(Skip::PartlyOutside);
             return;
         }
-        let mut labels = hold.tags().labels();
-        if labels.any(|(name, value)| self.request.owner_labels.get(name).is_some_and(|own| own != value)) {
+        if has_other_owner {
             entry.skip = Some(Skip::OtherOwner);
             return;
         }

@@ -4,6 +4,7 @@
 //! | file | subject |
 //! |---|---|
 //! | `gather` | the items and the holds, by key |
+//! | `owners` | whose holds are compared |
 //! | `lines` | the amounts of the items |
 //! | `changes` | the keys that were reserved or released after the inventory |
 //! | `compare` | the drift, the steps that repair it, and the guard against mass release; pure |
@@ -13,6 +14,7 @@ mod changes;
 mod compare;
 mod gather;
 mod lines;
+mod owners;
 mod repair;
 #[cfg(test)]
 mod tests;
@@ -118,7 +120,6 @@ impl Service {
         } else {
             request.scope.clear();
         }
-        command::labels("owner_labels", request.owner_labels.clone())?;
         let problem = match revision {
             0 => "is missing".to_owned(),
             _ if revision > last => format!("is {revision}, and the ledger is only at {last}"),
