@@ -1,4 +1,4 @@
-# Three teams share CPUs, memory and two types of GPU: quorate apply -f examples/kueue/queues.yaml
+# Three teams share CPUs, memory and two types of GPU: quorate apply -f examples/kueue/queues.yaml --by-flavor
 apiVersion: kueue.x-k8s.io/v1beta2
 kind: Cohort
 metadata:

@@ -67,6 +67,9 @@ async fn a_folder_of_any_kubernetes_objects_is_imported() {
         &notes,
         &["StorageClass and 4 more", "rounded up to 2899102925 B", "--count secrets", "subfolder"],
     );
+    let pruning = format!("apply -f {} --under eu --prune", folder.display());
+    shell.failure(&pruning, 2, &["k/sub would be skipped"]).await;
+    shell.answer(&format!("{pruning} -R")).await;
     apply(&shell, &format!("{} --under eu -R", folder.display())).await;
     for (resource, limit) in
         [("memory_gb", "2.899102925"), ("vcpus", "0.001"), ("secrets", "1024"), ("pods", "3")]

@@ -21,15 +21,11 @@ def selecting(**expression: object) -> Object:
 
 
 def test_limits_that_are_not_counted_are_named(node: Nodes) -> None:
-    node.run("apply", "-f", "-", stdin="resources: [{name: services, unit: object, kind: budget}]")
-    names = "count/pods services secrets count/jobs.batch count/jobs count/nodes requests.gpu amd.com/gpu"
+    names = "count/pods secrets count/jobs.batch count/jobs count/nodes requests.gpu amd.com/gpu"
     assert apply(
         node,
         {"hard": dict.fromkeys(names.split(), 1)},
         {"hard": {"count/secrets": 1}, "scopes": ["BestEffort"]},
-        {"hard": {"pods": 1}, "scopes": ["Spot"]},
-        selecting(operator="In", values=["a+b"]),
-        selecting(operator="In", values=["a" * 250]),
     ) == [
         (
             "nothing will count count/jobs, count/nodes, requests.gpu, count/secrets@BestEffort: "
@@ -40,11 +36,19 @@ def test_limits_that_are_not_counted_are_named(node: Nodes) -> None:
             "quorate kube counts secrets, count/jobs.batch only with --count jobs.batch,secrets "
             "(for the names see: kubectl api-resources)"
         ),
-        'skipped pods: the quota scope "Spot" is unknown',
-        'skipped cpu: no class can be named "a+b"',
-        "skipped cpu: its quota scopes are too long for a resource's name",
-        "nothing will count services: in the ledger it is not a capacity",
     ]
+
+
+def test_a_limit_that_would_be_lost_is_refused(node: Nodes) -> None:
+    node.run("apply", "-f", "-", stdin="resources: [{name: services, unit: object, kind: budget}]")
+    for spec, problem in [
+        ({"hard": {"pods": 1}, "scopes": ["Spot"]}, 'the quota scope "Spot" is unknown'),
+        (selecting(operator="In", values=["a+b"]), 'no class can be named "a+b"'),
+        (selecting(operator="In", values=["a" * 250]), "its quota scopes are too long"),
+        ({"hard": {"services": 1}}, "in the ledger it is not a capacity"),
+    ]:
+        assert problem in apply(node, {"hard": {"cpu": 1}}, spec, code=2)[-1]
+    node.run("scope", "get", "acme", code=1)
 
 
 def test_a_bare_gpu_limit_does_not_displace_the_built_in_resource(node: Nodes) -> None:

@@ -72,10 +72,9 @@ def flavors(resource: str, quotas: dict[str, Manifest]) -> Manifest:
 
 
 def test_the_example_becomes_a_pool(node: Nodes) -> None:
-    assert H100 in node.run("diff", "-f", EXAMPLE, code=5).stdout
+    assert H100 in node.run("diff", "-f", EXAMPLE, "--by-flavor", code=5).stdout
     assert not policies(node)
-    strict, types, total = node.run("apply", "-f", EXAMPLE).stderr.splitlines()
-    assert "--by-flavor" in total
+    strict, types = node.run("apply", "-f", EXAMPLE, "--by-sum").stderr.splitlines()
     assert "queues.yaml:43:21: spec.queueingStrategy: StrictFIFO" in strict
     assert H100 in types
     assert "unless gpu_types" in types
@@ -86,7 +85,7 @@ def test_the_example_becomes_a_pool(node: Nodes) -> None:
     assert found[f"lab/research:{H100}"] == {"guarantee": "16", "weight": "2"}
     assert found[f"lab/serving:{H100}"] == {"guarantee": "8", "lend": "4"}
     before = node.json("quota", "get", "lab", H100)["quota"]
-    node.run("apply", "-f", EXAMPLE)
+    node.run("apply", "-f", EXAMPLE, "--by-sum")
     assert node.json("quota", "get", "lab", H100)["quota"] == before
     assert fits(node, f"lab/research/vision:{H100}=18")
     assert not fits(node, f"lab/research/vision:{H100}=19")
@@ -121,7 +120,7 @@ def test_the_trees_of_kueues_own_tests(node: Nodes, version: str, of_queue: str)
 
 
 def test_lists_files_and_folders_give_the_same_plan(node: Nodes, tmp_path: Path) -> None:
-    node.run("apply", "-f", EXAMPLE)
+    node.run("apply", "-f", EXAMPLE, "--by-sum")
     objects, folder = list(yaml.safe_load_all(EXAMPLE.read_text())), tmp_path / "manifests"
     folder.mkdir()
     for item in objects:
@@ -134,9 +133,9 @@ def test_lists_files_and_folders_give_the_same_plan(node: Nodes, tmp_path: Path)
         (folder / f"{item['metadata']['name']}.json").write_text(json.dumps(item))
     listed = {"apiVersion": "v1", "items": objects, "kind": "List", "metadata": {"resourceVersion": ""}}
     for text in yaml.safe_dump(listed), json.dumps(listed):
-        assert "not imported" not in node.run("diff", "--prune", "-f", "-", stdin=text).stderr
-    node.run("diff", "--prune", "-f", folder)
-    node.run("diff", "--prune", *(f"--file={file}" for file in folder.iterdir()))
+        assert "not imported" not in node.run("diff", "--prune", "--by-sum", "-f", "-", stdin=text).stderr
+    node.run("diff", "--prune", "--by-sum", "-f", folder)
+    node.run("diff", "--prune", "--by-sum", *(f"--file={file}" for file in folder.iterdir()))
     # One member alone must not shrink the pool of the others.
     before = policies(node)
     assert node.run("apply", "-f", folder / "serving.json", code=None).returncode != 0
@@ -175,7 +174,7 @@ def test_beside_a_resource_quota(node: Nodes) -> None:
 
 def test_a_later_import_replaces_only_what_kueue_says(node: Nodes) -> None:
     first = queue("a", group(GPU, 8, "h100", lendingLimit=1, borrowingLimit=0), cohort="p", fairSharing={"weight": 3})
-    apply(node, [first, queue("b", group(GPU, 4, "a100"), cohort="p")])
+    apply(node, [first, queue("b", group(GPU, 4, "a100"), cohort="p")], "--by-sum")
     node.run("apply", "-f", "-", stdin=f"scope,resource,limit,guarantee,notice\np/a,{H100},8,8,5m\n")
     apply(node, [queue("a", group(GPU, 6, "h100"), cohort="p")], "--prune")
     assert policies(node) == {
@@ -221,14 +220,30 @@ def test_pods_count_under_the_sum_of_their_flavors(node: Nodes) -> None:
 def test_by_flavor_a_queue_that_borrows_one_flavor_reclaims_the_other(node: Nodes) -> None:
     both = flavors(GPU, {"old": {"nominalQuota": 8}, "new": {"nominalQuota": 8}})
     queues = [queue(name, both, cohortName="lab", **RECLAIMS) for name in "ab"]
-    assert "--by-flavor" in apply(node, queues)
-    assert "--by-flavor" not in apply(node, queues, "--by-flavor")
+    refusal = apply(node, queues, code=2)
+    assert all(text in refusal for text in ("(old and new)", "--by-flavor", "--by-sum")), refusal
+    assert not policies(node)
+    apply(node, queues, "--by-flavor")
     for scope, flavor in [("lab/a", "old"), ("lab/b", "new")]:
         node.run("reserve", *gpu_pod(scope, flavor, 8))
         node.run("reserve", *gpu_pod(scope, flavor, 8), "--preemptible")
     node.run("reserve", *gpu_pod("lab/a", "new", 8), "--wait", "1h", "--no-block")
     assert "a guarantee is reclaimed" in node.run("events", "list", "--kind", "preempted", "--scope", "lab/b").stdout
     assert policies(node)["lab:concurrent_gpus"]["limit"] == "32"
+
+
+def test_by_sum_a_request_without_a_flavor_reclaims(node: Nodes) -> None:
+    both = flavors(GPU, {"old": {"nominalQuota": 8}, "new": {"nominalQuota": 8}})
+    apply(node, [queue(name, both, cohortName="lab", **RECLAIMS) for name in "ab"], "--by-sum")
+    node.run("reserve", "lab/b:concurrent_gpus=32", "--preemptible")
+    node.run("reserve", "lab/a:concurrent_gpus=16", "--wait", "1h", "--no-block")
+    assert "a guarantee is reclaimed" in node.run("events", "list", "--kind", "preempted").stdout
+
+
+def test_cohorts_with_one_flavor_each_need_no_choice(node: Nodes) -> None:
+    apply(node, [queue("a", group(GPU, 8, "old"), cohortName="p"), queue("b", group(GPU, 4, "new"), cohortName="q")])
+    found = policies(node)
+    assert found["p/a:concurrent_gpus"]["guarantee"] == found["p/a:concurrent_gpus.old"]["guarantee"] == "8"
 
 
 def test_only_the_quota_within_a_borrowers_reach_is_pooled(node: Nodes) -> None:
@@ -256,7 +271,7 @@ def test_each_of_successive_imports_admits_the_pods_that_kueue_would(node: Nodes
         quotas = {name: {it: quota() for it in types if name == "a" or chance.random() < 0.7} for name in "abc"}
         specs = {name: chance.choice([ADMITS, RECLAIMS]) for name in quotas}
         groups = {name: [flavors(GPU, own)] if own else [] for name, own in quotas.items()}
-        apply(node, [queue(name, *groups[name], cohortName="p", **specs[name]) for name in quotas])
+        apply(node, [queue(name, *groups[name], cohortName="p", **specs[name]) for name in quotas], "--by-sum")
         for name, flavor in [(name, flavor) for name in quotas for flavor in types]:
             own = quotas[name].get(flavor, {"nominalQuota": 0, "borrowingLimit": 0})
             others = {other: it[flavor] for other, it in quotas.items() if other != name and flavor in it}

@@ -9,24 +9,35 @@ use super::{Failure, name_of, unreadable};
 pub(super) const DOCUMENTS: [&str; 3] = ["yaml", "yml", "json"];
 pub(super) const TABLES: [&str; 2] = ["csv", "tsv"];
 
+#[derive(Clone, Copy)]
+pub(super) struct Search<'a> {
+    pub(super) extensions: &'a [&'a str],
+    pub(super) is_recursive: bool,
+    /// Whether the command removes what the files do not name, so that a skipped file would lose data.
+    pub(super) must_be_complete: bool,
+}
+
 /// A file itself, or those of a folder that have one of the extensions, by name.
-pub(super) fn files(path: &Path, extensions: &[&str], is_recursive: bool) -> Result<Vec<PathBuf>, Failure> {
+pub(super) fn files(path: &Path, search: Search<'_>) -> Result<Vec<PathBuf>, Failure> {
+    let Search { extensions, is_recursive, must_be_complete } = search;
     if path == Path::new("-") || !path.is_dir() {
         return Ok(vec![path.to_owned()]);
     }
     let (mut files, mut folders) = (Vec::new(), vec![path.to_owned()]);
     while let Some(folder) = folders.pop() {
-        let entries = fs::read_dir(&folder)
-            .and_then(|entries| entries.map(|entry| Ok(entry?.path())).collect::<io::Result<Vec<_>>>());
-        for entry in entries.map_err(|error| unreadable(&folder, &error))? {
-            let name = entry.file_name().unwrap_or_default().to_string_lossy().to_lowercase();
+        for (entry, name) in entries(&folder)? {
             let (stem, extension) = name.rsplit_once('.').unwrap_or_default();
             let skip = |why: &str| note(&format!("skipped {}: {why}", name_of(&entry)));
             match entry.is_dir() {
-                // Of editors, Git and mounted ConfigMaps.
-                _ if name.starts_with(['.', '~']) => {}
+                true if is_recursive && !entry.is_symlink() => folders.push(entry),
+                true if must_be_complete && has_files(&entry, extensions)? => {
+                    return Err(Failure::Usage(format!(
+                        "the files in {} would be skipped, and what only they name would be removed; include that \
+                         folder, or move it elsewhere",
+                        name_of(&entry)
+                    )));
+                }
                 true if entry.is_symlink() => skip("it is a link to a folder"),
-                true if is_recursive => folders.push(entry),
                 true => skip("it is a subfolder"),
                 false if stem == "kustomization" => {
                     skip("for its effect, import the output of kubectl kustomize");
@@ -45,4 +56,29 @@ pub(super) fn files(path: &Path, extensions: &[&str], is_recursive: bool) -> Res
     }
     files.sort();
     Ok(files)
+}
+
+/// The entries of a folder with their names in lower case, without the hidden ones of editors, Git and ConfigMaps.
+fn entries(folder: &Path) -> Result<Vec<(PathBuf, String)>, Failure> {
+    let named = |entry: fs::DirEntry| (entry.path(), entry.file_name().to_string_lossy().to_lowercase());
+    let all = fs::read_dir(folder)
+        .and_then(|entries| entries.map(|entry| entry.map(named)).collect::<io::Result<Vec<_>>>());
+    let mut all = all.map_err(|error| unreadable(folder, &error))?;
+    all.retain(|(_, name)| !name.starts_with(['.', '~']));
+    Ok(all)
+}
+
+/// Whether a file with one of the extensions is in a folder or its subfolders. It follows no links, which may loop.
+fn has_files(folder: &Path, extensions: &[&str]) -> Result<bool, Failure> {
+    for (entry, name) in entries(folder)? {
+        let is_found = if entry.is_dir() {
+            !entry.is_symlink() && has_files(&entry, extensions)?
+        } else {
+            name.rsplit_once('.').is_some_and(|(_, extension)| extensions.contains(&extension))
+        };
+        if is_found {
+            return Ok(true);
+        }
+    }
+    Ok(false)
 }

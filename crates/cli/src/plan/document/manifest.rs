@@ -172,8 +172,12 @@ impl Manifests {
             let is_too_long = !suffix.is_empty() && name.len() > MAX_NAME_BYTES;
             let too_long = is_too_long.then_some("its quota scopes are too long for a resource's name");
             if let Some(reason) = scopes.unsupported.as_deref().or(too_long) {
-                self.notes.push(key.at.problem(format!("skipped {}: {reason}", excerpt(&key.name))));
-                continue;
+                let remedy = "keep this ResourceQuota in Kubernetes, and leave it out of the import";
+                return Err(key
+                    .at
+                    .problem(format!("cannot be imported: {reason}; {remedy}"))
+                    .under(&key.name)
+                    .under("hard"));
             }
             let amount = amount(&name, quantity, &mut self.notes)
                 .map_err(|problem| problem.under(&key.name).under("hard"))?;

@@ -94,7 +94,10 @@ impl DocumentArgs {
         let message = descriptor::<M>()?;
         let mut encoder = Encoder::default();
         encoder.allows_empty = message.name() == "Inventory";
-        for file in folder::files(&self.file, &folder::DOCUMENTS, false)? {
+        // An inventory releases the holds that it lacks, and a template replaces the earlier one.
+        let search =
+            folder::Search { extensions: &folder::DOCUMENTS, is_recursive: false, must_be_complete: true };
+        for file in folder::files(&self.file, search)? {
             let name = name_of(&file);
             let text = text_of(&file, limits::FILE_MIB)?;
             encoder = append(encoder, &name, &text, &message).map_err(|problem| problem.in_file(&name))?;

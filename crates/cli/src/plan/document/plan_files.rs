@@ -41,9 +41,12 @@ pub(crate) struct PlanFiles {
     /// The scope below which the namespaces and cohorts of manifests and the scopes of a CSV lie
     #[arg(long, value_name = "SCOPE")]
     under: Option<String>,
-    /// Guarantee only each GPU flavor of Kueue, and not their sum; for pools whose requests all name their flavor
+    /// In a cohort of Kueue with several GPU flavors, guarantee each flavor; for requests that name their flavor
     #[arg(long)]
     by_flavor: bool,
+    /// In such a cohort, guarantee the sum of the flavors; for requests that name no flavor
+    #[arg(long, conflicts_with = "by_flavor")]
+    by_sum: bool,
     #[command(flatten)]
     columns: ColumnArgs,
 }
@@ -70,8 +73,10 @@ impl PlanFiles {
             loader.digest = sha256(&[&loader.digest, b"--by-flavor"]);
         }
         let extensions = [&folder::DOCUMENTS[..], &folder::TABLES].concat();
+        let search =
+            folder::Search { extensions: &extensions, is_recursive: self.recursive, must_be_complete: prune };
         for path in &self.file {
-            for file in folder::files(path, &extensions, self.recursive)? {
+            for file in folder::files(path, search)? {
                 loader.file(&file, file != *path, &self.columns)?;
             }
         }
@@ -89,11 +94,16 @@ impl PlanFiles {
         if !loader.hard_limits.is_empty() {
             loader.add_hard_limits(ledger_view::resources(client).await?)?;
         }
+        let gpus = match (self.by_flavor, self.by_sum) {
+            (true, _) => Some(kueue::GpuGuarantee::Flavors),
+            (_, true) => Some(kueue::GpuGuarantee::Sum),
+            _ => None,
+        };
         if has_kueue {
-            loader.add_kueue(ledger_view::resources(client).await?, self.by_flavor)?;
-        } else if self.by_flavor {
+            loader.add_kueue(ledger_view::resources(client).await?, gpus)?;
+        } else if gpus.is_some() {
             return Err(Failure::Usage(
-                "--by-flavor is for the manifests of Kueue, so leave it out".to_owned(),
+                "--by-flavor and --by-sum are for the manifests of Kueue, so leave them out".to_owned(),
             ));
         }
         let Loader { encoder, rows, digest, under, .. } = loader;
@@ -264,7 +274,7 @@ impl Loader {
     fn add_hard_limits(&mut self, resources: Vec<v1::Resource>) -> Result<(), Failure> {
         let resources: Vec<_> = resources.into_iter().chain(self.encoder.planned_resources()).collect();
         let others = resources.iter().filter(|known| known.kind() != v1::ResourceKind::Capacity);
-        let mut uncounted: HashSet<_> = others.map(|known| known.name.clone()).collect();
+        let uncounted: HashSet<_> = others.map(|known| known.name.clone()).collect();
         let mut units: HashMap<_, _> = resources.into_iter().map(|known| (known.name, known.unit)).collect();
         let files = std::mem::take(&mut self.hard_limits);
         let mut least: IndexMap<_, (&str, &HardLimit)> = IndexMap::new();
@@ -279,9 +289,12 @@ impl Loader {
         }
         for ((namespace, resource), (file, limit)) in least {
             self.encoder.map.enter_file(file);
-            if uncounted.remove(resource) {
-                let problem = format!("nothing will count {resource}: in the ledger it is not a capacity");
-                note(&limit.at.problem(problem).in_file(file).to_string());
+            if uncounted.contains(resource) {
+                let problem = format!(
+                    "cannot import {resource}: in the ledger it is not a capacity, so no object would count against it; \
+                     remove this limit from the manifest"
+                );
+                return Err(limit.at.problem(problem).in_file(file));
             }
             if !units.contains_key(resource) {
                 let new = limit.new_resource();
@@ -296,7 +309,11 @@ impl Loader {
         Ok(())
     }
 
-    fn add_kueue(&mut self, known: Vec<v1::Resource>, by_flavor: bool) -> Result<(), Failure> {
+    fn add_kueue(
+        &mut self,
+        known: Vec<v1::Resource>,
+        gpus: Option<kueue::GpuGuarantee>,
+    ) -> Result<(), Failure> {
         let hierarchy = kueue::Hierarchy::new(std::mem::take(&mut self.kueue))?;
         let known = known.into_iter().chain(self.encoder.planned_resources());
         let mut remarks = kueue::Remarks::default();
@@ -306,7 +323,7 @@ impl Loader {
                 self.encoder.map.enter_file(file);
                 self.add_resource(*at, &resource.target).map_err(|problem| problem.in_file(file))?;
             }
-            for (file, row) in hierarchy.rows(&resource, by_flavor, &mut remarks)? {
+            for (file, row) in hierarchy.rows(&resource, gpus, &mut remarks)? {
                 self.encoder.map.enter_file(file);
                 self.add_row(row).map_err(|problem| problem.in_file(file))?;
             }

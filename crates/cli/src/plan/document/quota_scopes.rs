@@ -14,7 +14,7 @@ use super::read::{expected, text_of};
 pub(super) struct QuotaScopes {
     /// Sorted, so that equal selectors give equal names.
     requirements: BTreeSet<Requirement>,
-    /// Why they have no suffix. That is no error, since a cluster may accept them.
+    /// Why they have no suffix, so that no limit can be imported under them.
     pub(super) unsupported: Option<String>,
 }
 

@@ -20,3 +20,4 @@ pub(super) use self::hierarchy::Hierarchy;
 pub(super) use self::notes::{Remarks, report};
 pub(super) use self::object::Object;
 pub(super) use self::resources::resources;
+pub(super) use self::shares::GpuGuarantee;

@@ -2,6 +2,7 @@
 
 use std::collections::{HashMap, HashSet};
 
+use quorate_document::problem::excerpt;
 use quorate_document::tree::Node;
 use rust_decimal::Decimal;
 
@@ -16,9 +17,16 @@ const PODS: &str = "pods";
 const MAX_LIMIT: u64 = 1_000_000_000_000_000_000;
 const POOLED: &str =
     "only unlent quota is guaranteed, since these never reclaim and other queues need to borrow it";
-const GUARANTEED_SUM: &str = "a queue that borrows one flavor may be unable to reclaim another, since their sum is \
-                              guaranteed too; give --by-flavor once all requests name their flavor";
 const NO_FIRM_ROOM: &str = "these have no quota of their own, and only preemptible jobs can borrow";
+
+/// What is guaranteed of a GPU with several flavors.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(in crate::plan::document) enum GpuGuarantee {
+    /// Each flavor alone. Beside a guaranteed sum, a queue that borrows one flavor could not reclaim another.
+    Flavors,
+    /// Also their sum, without which a request that names no flavor has no guarantee.
+    Sum,
+}
 
 #[derive(Clone, Copy, Default)]
 struct Share {
@@ -51,7 +59,7 @@ impl Hierarchy {
     pub(in crate::plan::document) fn rows(
         &self,
         resource: &Resource<'_>,
-        by_flavor: bool,
+        gpus: Option<GpuGuarantee>,
         remarks: &mut Remarks,
     ) -> Result<Vec<(&str, Row)>, Failure> {
         let quota_name = |path| format!("{path}:{}", resource.target.name);
@@ -63,8 +71,8 @@ impl Hierarchy {
         }
         let (mut rows, with_pods) = (Vec::new(), self.roots_with(|object| object.lists(PODS)));
         let is_gpu_sum = resource.flavors.len() > 1 && resource.name.ends_with("/gpu");
-        if is_gpu_sum && !by_flavor && self.scopes().any(|(_, object)| object.parent.is_some()) {
-            remarks.add(GUARANTEED_SUM, &resource.target.name);
+        if is_gpu_sum && gpus.is_none() {
+            self.check_unmixed(resource)?;
         }
         for (path, object) in self.scopes() {
             // Kueue counts pods only in the queues that list them, and admits them freely elsewhere.
@@ -79,10 +87,31 @@ impl Hierarchy {
                 }
                 _ => {}
             }
-            let guaranteed = share.filter(|_| !(is_gpu_sum && by_flavor));
+            let guaranteed = if is_gpu_sum && gpus == Some(GpuGuarantee::Flavors) { None } else { share };
             rows.push((object.file.as_str(), row(path, object, resource, share, guaranteed)));
         }
         Ok(rows)
+    }
+
+    /// Refuses a cohort with several flavors of a GPU. Only the user knows whether its requests name them.
+    fn check_unmixed(&self, resource: &Resource<'_>) -> Result<(), Failure> {
+        let cohorts = self.roots_with(|object| object.parent.is_some());
+        let mut first_flavors = HashMap::new();
+        for (path, object) in self.scopes().filter(|(path, _)| cohorts.contains(root(path))) {
+            for source in resource.flavors.iter().filter(|source| object.quotas.contains_key(**source)) {
+                let first = *first_flavors.entry(root(path)).or_insert(&source.flavor);
+                if *first != source.flavor {
+                    return Err(object.failure(&format!(
+                        "is in a cohort with several flavors of {} ({first} and {}), so choose what is guaranteed: \
+                         give --by-flavor if requests name their flavor, as pods do under the gpu_types of quorate \
+                         kube, or --by-sum if they do not",
+                        excerpt(resource.name),
+                        source.flavor
+                    )));
+                }
+            }
+        }
+        Ok(())
     }
 
     fn roots_with(&self, is: impl Fn(&Object) -> bool) -> HashSet<&str> {
