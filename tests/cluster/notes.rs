@@ -19,7 +19,7 @@ async fn notes_reach_the_callers_that_see_their_scope() {
     ] {
         shell.answer(words).await;
     }
-    for words in ["quota set o api_calls 100 --preview", "quota set o api_calls 100"] {
+    for words in ["quota set o api_calls 100 --replace --preview", "quota set o api_calls 100 --replace"] {
         let answer = shell.answer(words).await;
         assert!(answer.contains("note: o api_calls lost these settings: period month;"), "{answer}");
     }
@@ -49,10 +49,9 @@ async fn a_pattern_that_is_taken_literally_is_named_in_the_answer_and_its_previe
         assert!(!shell.answer(words).await.contains("looks like"), "{words}");
     }
     for (words, said) in [
-        ("price set api_calls 1 --label model=big-*", "model=big-* looks like a pattern"),
         ("price set api_calls 1 --label model=a;b", "model=a;b looks like a list"),
         ("quota set o api_calls 9 --cap 5/day,model=a|b", "model=a|b looks like a pattern"),
-        ("rule put r --scope o --template t --selector env=b,tier!=pro-*", "tier=pro-* looks like a pattern"),
+        ("rule put r --scope o --template t --selector env=b,tier!=a|b", "tier=a|b looks like a pattern"),
         ("scope create o/*", "o/* looks like a pattern"),
         (
             &plan("prices.yaml", "prices: [{resource: api_calls, amount: 2, labels: {model: '*'}}]"),
@@ -66,10 +65,46 @@ async fn a_pattern_that_is_taken_literally_is_named_in_the_answer_and_its_previe
             assert!(finished.stdout.contains(&format!("note: {said}")), "{words}: {finished:?}");
         }
     }
+    for words in [
+        "price set api_calls 1 --label model=big-*",
+        "rule put r --scope o --template t --selector tier=pro-*",
+    ] {
+        shell.failure(words, 2, &["no wildcard"]).await;
+    }
+    shell.answer("price set api_calls inherit --label model=*").await;
     for row in ["o/team-*,vcpus,1,", "o,api_calls,1,\"5/day,model=a|b\""] {
         let words = plan("rows.csv", &format!("scope,resource,limit,caps\n{row}"));
         shell.failure(&words, 2, &["rows.csv:2", "looks like a pattern"]).await;
     }
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_refund_that_names_a_job_is_refused_and_one_by_charge_is_not() {
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    for words in ["scope create o", "quota set o api_calls 9", "price set api_calls 1"] {
+        shell.answer(words).await;
+    }
+    let charge = shell.json("consume o:api_calls=2 --job first").await["charge_id"].clone();
+    shell.answer("consume o:api_calls=3 --job second").await;
+    shell.failure("refund o:api_calls=2 --job first", 2, &["does not select", "charge list"]).await;
+    shell.answer(&format!("refund --charge {charge}")).await;
+    assert_eq!(shell.json("quota get o api_calls").await["quota"]["counters"]["used"], "3");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_advice_behind_a_hold_that_can_be_renewed_names_no_time() {
+    let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
+    let shell = Shell::new(&cluster);
+    for words in ["scope create o", "quota set o vcpus 8", "reserve o:vcpus=8 --ttl 10m --key job"] {
+        shell.answer(words).await;
+    }
+    let denial = shell.run("reserve o:vcpus=1").await.stderr;
+    assert!(denial.contains("wait in the queue"), "{denial}");
+    assert!(!denial.contains("fits at") && !denial.contains("wait until"), "{denial}");
+    shell.answer("release --hold-key job").await;
+    shell.answer("reserve o:vcpus=8 --ttl 10m --for 3h").await;
+    shell.failure("reserve o:vcpus=1", 3, &["fits at", "wait until"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -33,7 +33,7 @@ impl State {
         if let Body::Consumed(spend) = &event.body {
             self.note_actual(action, event, spend);
         }
-        if let Body::Consumed(spend) | Body::Refunded { spend, .. } = &event.body {
+        if let Body::Refunded { spend, .. } = &event.body {
             self.note_cost(part_of(action, event), event, spend);
         }
         // The answer of a single command has a field for them.
@@ -174,11 +174,6 @@ impl State {
     fn note_credit(&mut self, event: &Event, &CreditEvent { scope, resource, ref terms, .. }: &CreditEvent) {
         let is_postpaid =
             self.is_customer(scope) && self.is_cost(resource) && !self.has_zero_limit((scope, resource));
-        let is_pack = !self.is_cost(resource) && self.find_scope(scope).is_some();
-        let is_prepaid = || {
-            let cost = self.tree.last_resource(COST);
-            cost.is_some_and(|cost| self.path_up(scope).any(|above| self.has_zero_limit((above.id, cost))))
-        };
         let text = match terms.kind {
             CreditKind::Allotment => {
                 "gets an allotment, which is room and no payment: its use is billed, or paid by a credit above; issue a \
@@ -186,12 +181,6 @@ impl State {
             }
             CreditKind::Payment if is_postpaid => {
                 "pays with this credit only above its limit; use within the limit is billed, which only --discount lowers"
-            }
-            CreditKind::Payment if is_pack && is_prepaid() => {
-                "is prepaid, so these units pass only while its balance of cost_usd would cover them; that balance is not drawn"
-            }
-            CreditKind::Payment if is_pack && self.has_markup(scope, event.time) => {
-                "is under a markup: these units pay for a call only if all its lines have a price; else its reported cost is billed"
             }
             _ => return,
         };
@@ -216,7 +205,7 @@ impl State {
         }
     }
 
-    /// A reported cost that was not charged, or a refund that did less than its caller may expect.
+    /// A refund that did less than its caller may expect.
     fn note_cost(&mut self, action: &Action, event: &Event, spend: &Spend) {
         let Some(scope) =
             spend.lines.first().map(|line| line.scope).filter(|id| self.find_scope(*id).is_some())
@@ -229,27 +218,24 @@ impl State {
             let mut caps = part.postings.iter().flat_map(|posting| self.label_caps_at(posting.place));
             caps.any(|cap| cap.selector.is_per_value() && part.labels.get(&cap.selector.key).is_none())
         };
-        let has_cost = match action {
-            Action::Consume(consume) => consume.cost.is_some(),
-            Action::Settle(_, Settlement::Actual(actual)) => actual.cost.is_some(),
-            _ => false,
+        // A reported cost is a line of its own, beside the quantities of its charge.
+        let has_cost_line = |part: &ChargeLine| {
+            let lots =
+                self.tree.last_resource(COST).into_iter().flat_map(|cost| self.lots_of((part.scope, cost)));
+            lots.map(|lot| lot.line).any(|line| {
+                self.is_cost(line.resource)
+                    && !line.size.is_zero()
+                    && (line.revisions.0..=line.revisions.1).contains(&part.revisions.1)
+            })
         };
         let text = match action {
-            _ if has_cost && is_free() => {
-                "was charged nothing: --cost counts only under a markup; see: quorate price markup --help"
-            }
-            Action::Refund(_) if is_free() && self.has_markup(scope, event.time) => {
+            Action::Refund(_) if is_free() && event.details.returned().iter().any(has_cost_line) => {
                 "got no money back: a reported cost is refunded with its whole charge, or as cost_usd"
             }
             Action::Refund(refund)
                 if refund.charge.is_none() && event.details.returned().iter().any(stays_counted) =>
             {
                 "still counts this under a cap on each value, which only a refund with --charge frees"
-            }
-            Action::Refund(refund)
-                if refund.charge.is_none() && refund.tags.as_ref().is_some_and(|it| it.job.is_some()) =>
-            {
-                "got its newest spends back, of any job: --job only tags a refund, and --charge selects one"
             }
             _ => return,
         };

@@ -43,7 +43,7 @@ pub struct ConsumeArgs {
     /// Of late use, for the price and the date: 2026-11-21T12:00:00Z, or how long ago like 2h
     #[arg(long, value_name = "TIME")]
     used_at: Option<Bound>,
-    /// The cost that you computed; it replaces the prices where `quorate price markup` applies
+    /// The cost that you computed; it is charged if the lines have no price, or under `quorate price markup`
     #[arg(long, value_name = "USD", value_parser = values::amount)]
     cost: Option<String>,
     /// Mark the charge as an estimate
@@ -58,6 +58,8 @@ Without --charge it takes the scope's newest spends that agree with the labels. 
 Exit codes: 0 refunded, 4 more than is left.";
 
 #[derive(Debug, Args)]
+// The node refuses `--job`, and says what to do instead.
+#[command(mut_arg("job", |job| job.hide(true)))]
 #[command(after_help = REFUND_HELP, mut_arg("lines", |lines| lines.required(false).required_unless_present("charge")))]
 pub struct RefundArgs {
     #[command(flatten)]

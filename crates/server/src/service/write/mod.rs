@@ -12,6 +12,7 @@ mod keys;
 mod lease;
 mod literal;
 mod lookalike;
+mod misleading;
 pub(super) mod prepare;
 mod preview;
 mod price_file;

@@ -15,6 +15,7 @@ use quorate_proto::version::{Requirement, Versioned as _};
 use super::budget::BudgetQuery;
 use super::identity;
 use super::keys::IssuedKey;
+use super::misleading;
 use crate::service::call::normalize::amounts::{self, Units};
 use crate::service::call::normalize::text;
 use crate::service::read::explain::Asking;
@@ -131,6 +132,7 @@ impl<'a> Preparation<'a> {
         seems_too_new: bool,
     ) -> Result<bool, Failure> {
         text::command(message)?;
+        misleading::check(message)?;
         self.service.check_alert(self.caller, message)?;
         envelope.key = IssuedKey::complete(self.caller, self.door, message);
         envelope.asking = Asking::of(message);
