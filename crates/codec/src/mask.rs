@@ -1,32 +1,122 @@
 //! Masks: which fields of a policy are meant.
+//!
+//! In the ledger each single cap is a field, whose value is among the policy's caps. In a message they share the name
+//! `cap_changes`, and that list has their values.
 
 use quorate_ledger::Malformed;
-use quorate_ledger::tree::PolicyField;
-use quorate_proto::{FieldMask, v1};
+use quorate_ledger::command::NewPolicy;
+use quorate_ledger::tree::{MAX_CAPS, MAX_LABEL_CAPS, PolicyField};
+use quorate_proto::v1;
 
-/// The mask that names these fields.
-pub(super) fn encode(fields: &[PolicyField]) -> FieldMask {
-    let named = PolicyField::named().filter(|(field, _)| fields.contains(field));
-    FieldMask { paths: named.map(|(_, name)| name.to_owned()).collect() }
+use super::{number, policy, timing};
+
+const CAP_CHANGES: &str = "cap_changes";
+
+/// Enough to remove every cap and set as many others.
+const MAX_CAP_CHANGES: usize = 2 * (MAX_CAPS + MAX_LABEL_CAPS);
+
+/// The paths that name these fields.
+pub(super) fn paths(fields: &[PolicyField]) -> Vec<String> {
+    let named = PolicyField::named().filter(|(field, _)| fields.contains(field)).map(|(_, name)| name);
+    let has_single_caps = fields.iter().any(|field| field.single_cap().is_some());
+    named.chain(has_single_caps.then_some(CAP_CHANGES)).map(str::to_owned).collect()
 }
 
-/// The fields that a mask names, ascending; all when it names none.
-pub(super) fn decode(what: &str, mask: Option<&FieldMask>) -> Result<Option<Vec<PolicyField>>, Malformed> {
-    let Some(mask) = mask.filter(|mask| !mask.paths.is_empty()) else {
+/// The message of a policy, in which the single caps among `fields` are `cap_changes`.
+pub(super) fn encode(fields: &[PolicyField], values: &NewPolicy) -> v1::Policy {
+    let mut message = policy::encode_new(values);
+    for name in fields.iter().filter_map(PolicyField::single_cap) {
+        let selector = name.selector().map(|selector| format!(",{selector}"));
+        if selector.is_some() { &mut message.label_caps } else { &mut message.caps }.clear();
+        message.cap_changes.push(match values.pacing.named_cap(name) {
+            Some(cap) => {
+                format!("{}/{}{}", number::write(cap.amount), cap.every, selector.unwrap_or_default())
+            }
+            None => format!("none/{name}"),
+        });
+    }
+    message
+}
+
+/// The fields that `paths` name, ascending; `None` for no paths, which means all. It moves the values of single caps
+/// into the lists of `message`. `what` names the paths in errors.
+pub(super) fn decode(
+    what: &str,
+    paths: &[String],
+    message: &mut v1::Policy,
+) -> Result<Option<Vec<PolicyField>>, Malformed> {
+    if paths.is_empty() {
         return Ok(None);
-    };
+    }
     let field = |path: &String| {
         let known = PolicyField::named().find(|(_, name)| name == path);
         known.map(|(field, _)| field).ok_or_else(|| {
-            let names: Vec<_> = PolicyField::named().map(|(_, name)| name).collect();
+            let names: Vec<_> = PolicyField::named().map(|(_, name)| name).chain([CAP_CHANGES]).collect();
             let problem = format!("names {path:?}, which is not one of {}", names.join(", "));
             Malformed::new(what, problem)
         })
     };
-    let mut fields = mask.paths.iter().map(field).collect::<Result<Vec<_>, _>>()?;
+    let mut fields =
+        paths.iter().filter(|path| *path != CAP_CHANGES).map(field).collect::<Result<Vec<_>, _>>()?;
+    if paths.iter().any(|path| path == CAP_CHANGES) {
+        add_single_caps(&mut fields, message)?;
+    }
     fields.sort_unstable();
     fields.dedup();
     Ok(Some(fields))
+}
+
+/// As [`decode`] for a client's patch, with the values of just those fields. The limit is needed only if it is named.
+pub(super) fn decode_patch(
+    what: &str,
+    paths: &[String],
+    mut message: v1::Policy,
+) -> Result<(Vec<PolicyField>, NewPolicy), Malformed> {
+    if message.cap_changes.len() > MAX_CAP_CHANGES {
+        let problem = format!("has {}; at most {MAX_CAP_CHANGES} are allowed", message.cap_changes.len());
+        return Err(Malformed::new("policy.cap_changes", problem));
+    }
+    let fields = decode(what, paths, &mut message)?.unwrap_or_default();
+    let message = only(&fields, message);
+    let values = if fields.contains(&PolicyField::Limit) {
+        policy::decode_new("policy", Some(&message))?
+    } else {
+        policy::decode_new_terms("policy", &message)?
+    };
+    Ok((fields, values))
+}
+
+fn add_single_caps(fields: &mut Vec<PolicyField>, message: &mut v1::Policy) -> Result<(), Malformed> {
+    if message.cap_changes.is_empty() {
+        return Err(Malformed::new("policy.cap_changes", "is empty; give a cap like 20/day, or none/day"));
+    }
+    if !fields.contains(&PolicyField::Caps) {
+        message.caps.clear();
+    }
+    if !fields.contains(&PolicyField::LabelCaps) {
+        message.label_caps.clear();
+    }
+    for (at, text) in std::mem::take(&mut message.cap_changes).into_iter().enumerate() {
+        let field = format!("policy.cap_changes[{at}]");
+        let removed = text.strip_prefix("none/").map(|name| format!("0/{name}"));
+        let name = timing::decode_cap_name(&field, removed.as_ref().unwrap_or(&text))?;
+        if fields.contains(&name.list()) {
+            let problem = format!("changes one of the {}, which are replaced as a whole too", name.list());
+            return Err(Malformed::new(field, problem));
+        }
+        if removed.is_none() {
+            if name.selector().is_some() { &mut message.label_caps } else { &mut message.caps }.push(text);
+        }
+        fields.push(PolicyField::Cap(name.into()));
+    }
+    Ok(())
+}
+
+/// The paths of the fields that a policy sets.
+pub(super) fn given(message: &v1::Policy) -> Vec<String> {
+    let is_set = |field| only(&[field], message.clone()) != v1::Policy::default();
+    let named = PolicyField::named().filter_map(|(field, name)| is_set(field).then_some(name));
+    named.chain((!message.cap_changes.is_empty()).then_some(CAP_CHANGES)).map(str::to_owned).collect()
 }
 
 /// A policy with nothing said but these fields.
@@ -64,6 +154,14 @@ pub(super) fn only(fields: &[PolicyField], said: v1::Policy) -> v1::Policy {
             PolicyField::HalfLife => policy.half_life_ms = said.half_life_ms,
             PolicyField::AutoApprove => policy.auto_approve.clone_from(&said.auto_approve),
             PolicyField::Autoscale => policy.autoscale.clone_from(&said.autoscale),
+            // In `cap_changes` after `encode`, and in its list after `decode`.
+            PolicyField::Cap(name) => {
+                policy.cap_changes.clone_from(&said.cap_changes);
+                match name.selector() {
+                    Some(_) => policy.label_caps.clone_from(&said.label_caps),
+                    None => policy.caps.clone_from(&said.caps),
+                }
+            }
         }
     }
     policy

@@ -4,7 +4,7 @@
 //! the ledger.
 
 use quorate_ledger::Malformed;
-use quorate_ledger::command::{Plan, PlannedQuota, PlannedScope, SetPrice};
+use quorate_ledger::command::{Plan, PlannedException, PlannedQuota, PlannedScope, SetPrice};
 use quorate_ledger::outcome::QuotaName;
 use quorate_proto::v1;
 
@@ -12,7 +12,7 @@ use super::command::{
     decode_resource, encode_labels, encode_planned_template, encode_resource, labels, name, path,
     planned_template, timed, tree, within,
 };
-use super::{access, automation, policy};
+use super::{access, automation, mask, policy};
 
 /// A plan of at most `most` items.
 pub fn decode(message: v1::Plan, prune: bool, most: usize) -> Result<Plan, Malformed> {
@@ -25,6 +25,7 @@ pub fn decode(message: v1::Plan, prune: bool, most: usize) -> Result<Plan, Malfo
         prices: list("prices", message.prices, planned_price)?,
         absent: list("absent_quotas", message.absent_quotas, quota_name)?,
         oversubscribed: list("oversubscribed_quotas", message.oversubscribed_quotas, quota_name)?,
+        exceptions: list("exceptions", message.exceptions, planned_exception)?,
         resources: list("resources", message.resources, |resource| {
             decode_resource(&resource).map_err(|error| {
                 let field = error.field.strip_prefix("resource.").unwrap_or(&error.field).to_owned();
@@ -53,6 +54,7 @@ pub fn encode(plan: &Plan) -> v1::Plan {
         prices: plan.prices.iter().map(encode_planned_price).collect(),
         absent_quotas: plan.absent.iter().map(encode_quota_name).collect(),
         oversubscribed_quotas: plan.oversubscribed.iter().map(encode_quota_name).collect(),
+        exceptions: plan.exceptions.iter().map(encode_planned_exception).collect(),
     }
 }
 
@@ -83,6 +85,27 @@ fn encode_planned_price(price: &SetPrice) -> v1::PlannedPrice {
     let v1::SetPriceRequest { resource, scope, amount, per_hour, per_million, labels, into, .. } =
         timed::encode_set_price(price);
     v1::PlannedPrice { resource, scope, amount, per_hour, per_million, labels, into }
+}
+
+fn planned_exception(message: v1::PlannedException) -> Result<PlannedException, Malformed> {
+    let v1::PlannedException { scope, resource, policy, cleared } = message;
+    let quota = quota_name(v1::QuotaName { scope, resource })?;
+    let policy = policy.unwrap_or_default();
+    let given = mask::given(&policy);
+    if let Some(both) = cleared.iter().find(|path| given.contains(path)) {
+        return Err(Malformed::new("cleared", format!("names {both}, which policy sets: keep one")));
+    }
+    let (fields, policy) = mask::decode_patch("cleared", &[given, cleared].concat(), policy)?;
+    Ok(PlannedException { quota, fields, policy })
+}
+
+fn encode_planned_exception(exception: &PlannedException) -> v1::PlannedException {
+    let PlannedException { quota, fields, policy } = exception;
+    let policy = mask::only(fields, mask::encode(fields, policy));
+    let (given, mut cleared) = (mask::given(&policy), mask::paths(fields));
+    cleared.retain(|path| !given.contains(path));
+    let v1::QuotaName { scope, resource } = encode_quota_name(quota);
+    v1::PlannedException { scope, resource, policy: (!given.is_empty()).then_some(policy), cleared }
 }
 
 fn quota_name(quota: v1::QuotaName) -> Result<QuotaName, Malformed> {

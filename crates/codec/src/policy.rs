@@ -9,7 +9,7 @@ use quorate_ledger::tree::Exceptions;
 use quorate_ledger::tree::{Clock, Enforcement, OnReduce, Planned, Scheduled, Terms, Timing};
 use quorate_ledger::{Limit, Lock, Malformed, Policy, ResourceId, as_said};
 use quorate_ledger::{ScopeId, State};
-use quorate_proto::v1;
+use quorate_proto::{FieldMask, v1};
 
 use super::event::{Decimals, amount_at_scale, decode_amount};
 use super::fields::Writer;
@@ -206,7 +206,9 @@ pub(super) fn decode_clock(message: v1::Clock) -> Clock {
 /// The message of something scheduled.
 pub(super) fn encode_scheduled(item: &Scheduled) -> v1::Scheduled {
     let plan = match &item.plan {
-        Planned::Change { policy, .. } => v1::scheduled::Plan::Change(encode(policy)),
+        Planned::Change { policy, fields } => {
+            v1::scheduled::Plan::Change(mask::encode(fields.as_deref().unwrap_or_default(), &as_said(policy)))
+        }
         Planned::Override { limit, end, active } => v1::scheduled::Plan::LimitOverride(v1::LimitOverride {
             limit: Some(encode_limit(*limit)),
             end_ms: *end,
@@ -214,7 +216,7 @@ pub(super) fn encode_scheduled(item: &Scheduled) -> v1::Scheduled {
         }),
     };
     let change_mask = match &item.plan {
-        Planned::Change { fields: Some(fields), .. } => Some(mask::encode(fields)),
+        Planned::Change { fields: Some(fields), .. } => Some(FieldMask { paths: mask::paths(fields) }),
         Planned::Change { fields: None, .. } | Planned::Override { .. } => None,
     };
     v1::Scheduled {
@@ -229,8 +231,8 @@ pub(super) fn encode_scheduled(item: &Scheduled) -> v1::Scheduled {
 
 pub(super) fn encode_exceptions(exceptions: &Exceptions) -> v1::Exceptions {
     v1::Exceptions {
-        fields: mask::encode(&exceptions.fields).paths,
-        values: Some(encode(&exceptions.values)),
+        fields: mask::paths(&exceptions.fields),
+        values: Some(mask::encode(&exceptions.fields, &as_said(&exceptions.values))),
     }
 }
 
@@ -239,26 +241,15 @@ pub(super) fn decode_exceptions(
     resource: ResourceId,
     decimals: Decimals<'_>,
 ) -> Result<Exceptions, Corrupt> {
+    let mut values = required(message.values.clone(), WHAT, "the values of exceptions")?;
     let fields =
-        mask::decode("exceptions", Some(&quorate_proto::FieldMask { paths: message.fields.clone() }));
-    Ok(Exceptions {
-        fields: fields.map_err(Corrupt::from_malformed(WHAT))?.unwrap_or_default(),
-        values: decode(
-            required(message.values.as_ref(), WHAT, "the values of exceptions")?,
-            resource,
-            decimals,
-        )?,
-    })
+        mask::decode("exceptions", &message.fields, &mut values).map_err(Corrupt::from_malformed(WHAT))?;
+    Ok(Exceptions { fields: fields.unwrap_or_default(), values: decode(&values, resource, decimals)? })
 }
 
 /// The names of the patched fields of an assigned quota.
 pub fn exception_names(state: &State, scope: ScopeId, resource: ResourceId) -> Vec<String> {
-    state
-        .exceptions_at((scope, resource))
-        .into_iter()
-        .flat_map(Exceptions::names)
-        .map(str::to_owned)
-        .collect()
+    state.exceptions_at((scope, resource)).into_iter().flat_map(Exceptions::names).collect()
 }
 
 /// Something scheduled from its message.
@@ -268,9 +259,10 @@ pub(super) fn decode_scheduled(
     decimals: Decimals<'_>,
 ) -> Result<Scheduled, Corrupt> {
     let plan = match required(message.plan, "a schedule", "plan")? {
-        v1::scheduled::Plan::Change(policy) => {
-            let fields = mask::decode("change_mask", message.change_mask.as_ref())
-                .map_err(Corrupt::from_malformed("a schedule"))?;
+        v1::scheduled::Plan::Change(mut policy) => {
+            let fields =
+                mask::decode("change_mask", &message.change_mask.unwrap_or_default().paths, &mut policy)
+                    .map_err(Corrupt::from_malformed("a schedule"))?;
             let policy = decode(&policy, resource, decimals)?;
             Planned::Change { policy, fields: fields.map(Into::into) }
         }

@@ -2,7 +2,8 @@
 
 use quorate_ledger::command::NewPolicy;
 use quorate_ledger::tree::{
-    AutoApprove, Bucket, Cap, CapSelector, CapUse, LabelCap, Meter, Pacing, PeriodUse, Rate, Sharing, Timing,
+    AutoApprove, Bucket, Cap, CapName, CapSelector, CapUse, LabelCap, Meter, Pacing, PeriodUse, Rate,
+    Sharing, Timing,
 };
 use quorate_ledger::value::{Anchor, Every, MAX_DEFICIT, Window, Zone, parse_span, span_text};
 use quorate_ledger::{Malformed, ResourceId};
@@ -60,16 +61,32 @@ fn decode_cap_text(field: &str, text: &str) -> Result<Cap<Decimal>, Malformed> {
     })
 }
 
+fn decode_label_cap(field: &str, text: &str) -> Result<LabelCap<Decimal>, Malformed> {
+    let unlabelled = || format!("is {text:?}, not like \"5/month,model=large\"; quote it in a YAML list");
+    let (cap, selector) = text.split_once(',').ok_or_else(|| Malformed::new(field, unlabelled()))?;
+    let selector = CapSelector::parse(selector)
+        .map_err(|problem| Malformed::new(field, format!("has a selector that {problem}")))?;
+    Ok(LabelCap { cap: decode_cap_text(field, cap)?, selector })
+}
+
+/// The name of the cap that a text such as `5/month,model=large` describes.
+pub(super) fn decode_cap_name(field: &str, text: &str) -> Result<CapName, Malformed> {
+    if text.contains('=') {
+        decode_label_cap(field, text)
+            .map(|LabelCap { cap, selector }| CapName::new(cap.every, Some(selector)))
+    } else {
+        decode_cap_text(field, text).map(|cap| CapName::new(cap.every, None))
+    }
+}
+
 pub(super) fn decode_pacing(field: &str, message: &v1::Policy) -> Result<Pacing<Decimal>, Malformed> {
     let cap = |(at, text): (usize, &String)| decode_cap_text(&format!("{field}.caps[{at}]"), text);
-    let label_cap = |(at, text): (usize, &String)| {
-        let field = format!("{field}.label_caps[{at}]");
-        let unlabelled = || format!("is {text:?}, not like \"5/month,model=large\"; quote it in a YAML list");
-        let (cap, selector) = text.split_once(',').ok_or_else(|| Malformed::new(&field, unlabelled()))?;
-        let selector = CapSelector::parse(selector)
-            .map_err(|problem| Malformed::new(&field, format!("has a selector that {problem}")))?;
-        Ok(LabelCap { cap: decode_cap_text(&field, cap)?, selector })
-    };
+    let label_cap =
+        |(at, text): (usize, &String)| decode_label_cap(&format!("{field}.label_caps[{at}]"), text);
+    if !message.cap_changes.is_empty() {
+        let problem = "is only for a patch or an exception; a whole policy lists caps and label_caps";
+        return Err(Malformed::new(format!("{field}.cap_changes"), problem));
+    }
     let decimal = |name: &str, text: &str| {
         said(text).map(|text| number::parse_of(|| format!("{field}.{name}"), text)).transpose()
     };

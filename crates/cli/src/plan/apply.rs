@@ -152,6 +152,10 @@ pub(crate) fn without_defaults(mut plan: v1::Plan) -> v1::Plan {
             policy.set_on_reduce(v1::OnReduce::Unspecified);
         }
     }
+    // In an exception a default says something: it lies over the template's value.
+    for policy in plan.exceptions.iter_mut().filter_map(|exception| exception.policy.as_mut()) {
+        policy.tz_rule.clear();
+    }
     plan
 }
 

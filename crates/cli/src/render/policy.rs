@@ -3,6 +3,7 @@
 use quorate_client::v1;
 use quorate_client::v1::limit::Limit;
 use quorate_describe::span_text;
+use quorate_ledger::tree::PolicyField;
 
 /// "8..64 (up at 80%, step 25%)"; none without autoscaling. Any one setting may be all that differs in a diff.
 pub(crate) fn autoscale_text(policy: &v1::Policy) -> Option<String> {
@@ -56,7 +57,10 @@ pub(crate) fn policy_text(policy: &v1::Policy) -> String {
 
 /// A change that was scheduled: of the whole policy, or of what a mask names.
 pub(crate) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::FieldMask>) -> String {
-    let Some(mask) = mask.filter(|mask| !mask.paths.is_empty()) else {
+    let is_whole = |paths: &[String]| {
+        paths.is_empty() || PolicyField::named().all(|(_, name)| paths.iter().any(|path| path == name))
+    };
+    let Some(mask) = mask.filter(|mask| !is_whole(&mask.paths)) else {
         return format!("change to {}", policy_text(policy));
     };
     let span = |ms: u64| if ms == 0 { None } else { Some(span_text(ms)) };
@@ -82,6 +86,7 @@ pub(crate) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::Fiel
             "rate_burst" => text(&policy.rate_burst),
             "caps" => text(&policy.caps.join(" ")),
             "label_caps" => text(&policy.label_caps.join(" ")),
+            "cap_changes" => return format!("cap to {}", policy.cap_changes.join(" and ")),
             "rate_refund" => Some(policy.rate_refund.to_string()),
             "guarantee" => text(&policy.guarantee),
             "lend" => text(&policy.lend),

@@ -172,6 +172,7 @@ impl Client {
             plan.scopes.extend(more.scopes);
             plan.rules.extend(more.rules);
             plan.prices.extend(more.prices);
+            plan.exceptions.extend(more.exceptions);
             plan.absent_quotas.extend(more.absent_quotas);
             plan.oversubscribed_quotas.extend(more.oversubscribed_quotas);
             whole.next_page_token = page.next_page_token;
@@ -279,6 +280,7 @@ fn items(plan: &v1::Plan) -> usize {
         + plan.grants.len()
         + plan.rules.len()
         + plan.prices.len()
+        + plan.exceptions.len()
         + plan.absent_quotas.len()
         + plan.oversubscribed_quotas.len()
 }
@@ -313,6 +315,7 @@ fn pieces(plan: &v1::Plan) -> Vec<v1::Plan> {
     pieces.extend(cut(&plan.rules, |rules| v1::Plan { rules, ..Default::default() }));
     pieces.extend(cut(&plan.grants, |grants| v1::Plan { grants, ..Default::default() }));
     pieces.extend(cut(&plan.prices, |prices| v1::Plan { prices, ..Default::default() }));
+    pieces.extend(cut(&plan.exceptions, |exceptions| v1::Plan { exceptions, ..Default::default() }));
     pieces.extend(cut(&plan.absent_quotas, |absent_quotas| v1::Plan { absent_quotas, ..Default::default() }));
     pieces.extend(cut(&plan.oversubscribed_quotas, |oversubscribed_quotas| v1::Plan {
         oversubscribed_quotas,

@@ -5,8 +5,7 @@ use quorate_ledger::command::{
     Action, AdjustQuota, CancelSchedule, DeleteQuota, LockQuota, OverrideQuota, SetQuota, TransferQuota,
     UnlockQuota,
 };
-use quorate_ledger::tree::PolicyField;
-use quorate_proto::v1;
+use quorate_proto::{FieldMask, v1};
 
 use super::{name, path, time};
 use crate::{mask, number, policy};
@@ -14,18 +13,13 @@ use crate::{mask, number, policy};
 pub(super) fn set_quota(message: &v1::SetQuotaRequest) -> Result<Action, Malformed> {
     let scope = path("scope", &message.scope)?;
     let resource = name("resource", &message.resource)?;
-    let fields = mask::decode("update_mask", message.update_mask.as_ref())?;
-    let policy = match &fields {
-        Some(fields) => {
-            let said = message.policy.as_ref().ok_or_else(|| Malformed::new("policy", "is missing"))?;
-            let said = mask::only(fields, said.clone());
-            if fields.contains(&PolicyField::Limit) {
-                policy::decode_new("policy", Some(&said))?
-            } else {
-                policy::decode_new_terms("policy", &said)?
-            }
+    let (fields, policy) = match message.update_mask.as_ref().filter(|mask| !mask.paths.is_empty()) {
+        Some(FieldMask { paths }) => {
+            let said = message.policy.clone().ok_or_else(|| Malformed::new("policy", "is missing"))?;
+            let (fields, policy) = mask::decode_patch("update_mask", paths, said)?;
+            (Some(fields), policy)
         }
-        None => policy::decode_new("policy", message.policy.as_ref())?,
+        None => (None, policy::decode_new("policy", message.policy.as_ref())?),
     };
     Ok(Action::SetQuota(Box::new(SetQuota {
         scope,
@@ -38,10 +32,12 @@ pub(super) fn set_quota(message: &v1::SetQuotaRequest) -> Result<Action, Malform
 }
 
 pub(super) fn encode_set_quota(command: &SetQuota) -> v1::SetQuotaRequest {
-    let policy = policy::encode_new(&command.policy);
     let (policy, update_mask) = match &command.fields {
-        None => (policy, None),
-        Some(fields) => (mask::only(fields, policy), Some(mask::encode(fields))),
+        None => (policy::encode_new(&command.policy), None),
+        Some(fields) => (
+            mask::only(fields, mask::encode(fields, &command.policy)),
+            Some(FieldMask { paths: mask::paths(fields) }),
+        ),
     };
     v1::SetQuotaRequest {
         scope: command.scope.to_string(),

@@ -5,7 +5,7 @@ use quorate_ledger::hold::Unsettled;
 use quorate_ledger::money::{
     CostKey, Credit, CreditPayment, CreditTerms, Ending, LineItem, Phase, PriceEntry, PriceKey, PriceStep,
 };
-use quorate_ledger::tree::{Cap, CapUse, CreditMeter, Pacing, Rate, Timing};
+use quorate_ledger::tree::{Cap, CapName, CapSelector, CapUse, CreditMeter, Pacing, Rate, Timing};
 use quorate_ledger::value::{Every, Window};
 
 use super::*;
@@ -66,6 +66,23 @@ pub(super) fn commands() -> Vec<Command> {
             if_version: None,
         }))
     };
+    let cap = |every, selector: Option<&str>| {
+        let selector = selector.map(|text| CapSelector::parse(text).expect("a selector"));
+        PolicyField::Cap(CapName::new(every, selector).into())
+    };
+    // The policy has the first two, so the others are removed.
+    let single_caps = vec![
+        PolicyField::RateRefund,
+        cap(Every::Span(90_000), None),
+        cap(Every::Day, None),
+        cap(Every::Month, None),
+        cap(Every::Day, Some("model=large")),
+    ];
+    let exception = quorate_ledger::command::PlannedException {
+        quota: quorate_ledger::QuotaName { scope: path("acme/ml"), resource: name("tokens") },
+        fields: [vec![PolicyField::Soft], single_caps.clone()].concat(),
+        policy: NewPolicy { pacing: pacing(number), ..NewPolicy::default() },
+    };
     let zero = vec![HoldAmount { amount: Decimal::ZERO, ..lines().remove(0) }];
     let actions = [
         add(0, None, None),
@@ -82,10 +99,13 @@ pub(super) fn commands() -> Vec<Command> {
         price(Some(Decimal::ZERO), false, Some(Labels::default())),
         price(None, false, Some(Labels::default())),
         set(None),
+        set(Some(single_caps)),
         set(Some(vec![PolicyField::Caps, PolicyField::RateRefund])),
     ];
     let mut commands = Vec::from(actions.map(Command::from));
     commands.push(Action::Batch(Batch::new(commands.clone()).expect("a batch")).into());
+    commands
+        .push(Action::ApplyPlan(Box::new(Plan { exceptions: vec![exception], ..Plan::default() })).into());
     commands
 }
 

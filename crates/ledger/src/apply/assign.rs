@@ -40,6 +40,40 @@ impl State {
         (is_wanted && is_new).then(|| self.rule_applied(scope.id, assignment))
     }
 
+    /// The event that records who decides a quota, unless that is recorded already.
+    pub(crate) fn source_change(
+        &self,
+        scope: ScopeId,
+        resource: ResourceId,
+        source: Source,
+    ) -> Option<Decision> {
+        let mut assignment = self.assignment(scope).cloned().unwrap_or_default();
+        assignment.quotas.retain(|resource, _| !self.globals.deleted_resources.contains(resource));
+        (assignment.quotas.insert(resource, source) != Some(source))
+            .then(|| self.rule_applied(scope, assignment))
+    }
+
+    /// As much of a rule's policy as fits at a scope; `None` if a loan is in the way.
+    pub(crate) fn assignable(
+        &self,
+        scope: &Scope,
+        resource: ResourceId,
+        declared: &Policy,
+    ) -> Option<(Policy, Source)> {
+        let wanted = self.with_loans(scope, resource, declared).ok()?;
+        let (policy, source) = match automatic::clamped(self, scope, resource, &wanted) {
+            Some(clamped) => (clamped, Source::Clamped),
+            None => (wanted, Source::Rule),
+        };
+        // A guarantee that no longer fits must not leave the scope without its limit.
+        Some(match decide::quota::guarantee::check_raise(self, (scope.id, resource), &policy, false) {
+            Ok(()) => (policy, source),
+            Err(_) => {
+                (policy.with_guarantee(self.sharing_at((scope.id, resource)).guarantee), Source::Clamped)
+            }
+        })
+    }
+
     fn rule_applied(&self, scope: ScopeId, Assignment { rule, quotas }: Assignment) -> Decision {
         let rule = rule.and_then(|(id, template, version)| {
             Some((Named::of(self, self.automation.rules.get(id)?), template, version))
@@ -94,19 +128,9 @@ impl Recorder<'_> {
         let (state, scope) = (&*self.state, self.state.scope(id));
         let declared = state.keeping_scaled_limit(scope, resource, declared);
         let (declared, exceptions) = exceptions::over_template(state, scope, resource, &declared);
-        let Ok(wanted) = state.with_loans(scope, resource, &declared) else { return Source::Blocked };
-        let (policy, source) = match automatic::clamped(state, scope, resource, &wanted) {
-            Some(clamped) => (clamped, Source::Clamped),
-            None => (wanted, Source::Rule),
+        let Some((policy, source)) = state.assignable(scope, resource, &declared) else {
+            return Source::Blocked;
         };
-        // A guarantee that no longer fits must not leave the scope without its limit.
-        let (policy, source) =
-            match decide::quota::guarantee::check_raise(state, (id, resource), &policy, false) {
-                Ok(()) => (policy, source),
-                Err(_) => {
-                    (policy.with_guarantee(state.sharing_at((id, resource)).guarantee), Source::Clamped)
-                }
-            };
         if exceptions.is_some() || scope.quota(resource).is_none_or(|quota| quota.policy != policy) {
             let Ok(decision) = automatic::assign(self.context(), scope, resource, policy) else {
                 return Source::Blocked;

@@ -20,27 +20,27 @@ struct Difference {
 }
 
 fn differences(old: &Policy, new: &Policy) -> Vec<Difference> {
-    let changed = PolicyField::named().filter(|(field, _)| !old.agrees_on(new, *field));
-    let of_field = |(field, name)| {
-        let [before, after] = [old, new].map(|policy| settings(policy, field, name));
+    let changed = PolicyField::named().filter(|(field, _)| !old.agrees_on(new, field));
+    let of_field = |(field, name): (PolicyField, &str)| {
+        let [before, after] = [old, new].map(|policy| settings(policy, &field, name));
         let ids: BTreeSet<_> = before.keys().chain(after.keys()).copied().collect();
         let each = ids.into_iter().map(move |id| Difference {
-            field,
+            field: field.clone(),
             before: before.get(&id).cloned(),
             after: after.get(&id).cloned(),
         });
-        each.filter(|it| !is_list(it.field) || it.before != it.after)
+        each.filter(|it| !is_list(&it.field) || it.before != it.after)
     };
     changed.flat_map(of_field).collect()
 }
 
-fn is_list(field: PolicyField) -> bool {
+fn is_list(field: &PolicyField) -> bool {
     matches!(field, PolicyField::Caps | PolicyField::LabelCaps)
 }
 
 /// The caps of a list by their ids, or else the one setting. The main settings come with their values.
-fn settings(policy: &Policy, field: PolicyField, name: &str) -> BTreeMap<u64, String> {
-    let own = policy.only(&[field]);
+fn settings(policy: &Policy, field: &PolicyField, name: &str) -> BTreeMap<u64, String> {
+    let own = policy.only(std::slice::from_ref(field));
     let (timing, pacing) = (own.timing(), own.pacing());
     if is_list(field) {
         let plain = pacing.caps.iter().map(|cap| format!("cap {}/{}", cap.amount, cap.every));
@@ -66,19 +66,14 @@ pub(super) fn unnamed(
     new: &Policy,
     patched: Option<&[PolicyField]>,
 ) -> Option<(String, &'static str)> {
-    let is_cleared = |field| {
-        field == PolicyField::Limit
-            || patched.is_some_and(|it| it.contains(&field)) && new.agrees_on(&Policy::inheriting(), field)
+    let named = patched.unwrap_or_default();
+    let is_cleared = |field: &PolicyField| {
+        *field == PolicyField::Limit || named.contains(field) && new.agrees_on(&Policy::inheriting(), field)
     };
-    let lost: Vec<_> =
-        differences(old, new).into_iter().filter(|it| it.after.is_none() && !is_cleared(it.field)).collect();
-    let hint = match patched {
-        None => "; a patch (--patch) keeps the settings that it does not name",
-        Some(_) if lost.iter().any(|it| is_list(it.field)) => {
-            "; a patch replaces the caps of a kind, so name each one to keep"
-        }
-        Some(_) => "",
-    };
+    let single_caps: Vec<_> = named.iter().filter(|field| field.single_cap().is_some()).cloned().collect();
+    let mut lost = differences(&old.changed(new, Some(&single_caps)), new);
+    lost.retain(|it| it.after.is_none() && !is_cleared(&it.field));
+    let hint = if patched.is_none() { "; a patch keeps the settings that it does not name" } else { "" };
     let names: Vec<_> = lost.into_iter().filter_map(|it| it.before).collect();
     (!names.is_empty()).then(|| (format!("these settings: {}", names.join(", ")), hint))
 }
@@ -203,8 +198,8 @@ fn departures(state: &State, scope: &Scope, applied: &RuleApplied) -> impl Itera
             Source::Rule | Source::Clamped => {
                 let (policy, exceptions) = (&quota?.policy, quota?.exceptions()?);
                 let names = exceptions.fields.iter().zip(exceptions.names()).map(|(field, name)| {
-                    if policy.agrees_on(&exceptions.values, *field) {
-                        name.into()
+                    if policy.agrees_on(&exceptions.values, field) {
+                        name
                     } else {
                         format!("{name} (dormant)")
                     }

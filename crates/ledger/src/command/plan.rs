@@ -4,7 +4,7 @@ use std::collections::BTreeSet;
 
 use super::{Assignment, MAX_BATCH, NewPolicy, PutTemplate, SetPrice};
 use crate::automation::{AssignmentRule, Named};
-use crate::tree::{ChildPolicy, Schema};
+use crate::tree::{ChildPolicy, PolicyField, Schema};
 use crate::{Labels, Malformed, Name, Path, QuotaName, Resource};
 
 /// What there should be. What it does not name stays as it is, unless it prunes.
@@ -22,6 +22,7 @@ pub struct Plan {
     pub oversubscribed: Vec<QuotaName>,
     /// Quotas that must not exist, even where a rule would assign them.
     pub absent: Vec<QuotaName>,
+    pub exceptions: Vec<PlannedException>,
     /// In effect at once.
     pub prices: Vec<SetPrice>,
     pub grants: Vec<Assignment>,
@@ -59,6 +60,16 @@ pub struct PlannedQuota {
     pub policy: NewPolicy,
 }
 
+/// All exceptions of one quota to the template of its rule.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct PlannedException {
+    pub quota: QuotaName,
+    /// Ascending, and not empty.
+    pub fields: Vec<PolicyField>,
+    /// The values of those fields.
+    pub policy: NewPolicy,
+}
+
 impl Plan {
     /// The number of its resources, templates, scopes and quotas.
     pub fn size(&self) -> usize {
@@ -66,9 +77,9 @@ impl Plan {
         self.resources.len() + self.templates.len() + self.scopes.len() + quotas
     }
 
-    /// The number of its prices, and of its absent and oversubscribed quotas.
+    /// The number of its prices and exceptions, and of its absent and oversubscribed quotas.
     pub fn supplement_size(&self) -> usize {
-        self.prices.len() + self.absent.len() + self.oversubscribed.len()
+        self.prices.len() + self.absent.len() + self.oversubscribed.len() + self.exceptions.len()
     }
 
     /// Checks that it names nothing twice, does not contradict itself, and has at most `most` items.
@@ -78,6 +89,7 @@ impl Plan {
         }
         self.check_tree(most)?;
         self.check_supplement(most)?;
+        self.check_exceptions()?;
         self.check_rules_and_grants()?;
         Ok(self)
     }
@@ -127,7 +139,9 @@ impl Plan {
 
     fn check_supplement(&self, most: usize) -> Result<(), Malformed> {
         if self.supplement_size() > most {
-            let problem = format!("has more than {most} prices, absent and oversubscribed quotas: split it");
+            let problem = format!(
+                "has more than {most} prices, exceptions, absent and oversubscribed quotas: split it"
+            );
             return Err(Malformed::new("plan", problem));
         }
         let mut seen = BTreeSet::new();
@@ -150,6 +164,34 @@ impl Plan {
                 let field = format!("plan.scopes[{position}].quotas[{at}]");
                 return Err(Malformed::new(field, "is also among absent_quotas: keep one"));
             }
+        }
+        Ok(())
+    }
+
+    fn check_exceptions(&self) -> Result<(), Malformed> {
+        if self.exceptions.is_empty() {
+            return Ok(());
+        }
+        let declared = self
+            .scopes
+            .iter()
+            .flat_map(|scope| scope.quotas.iter().map(|quota| (&scope.path, &quota.resource)));
+        let absent = self.absent.iter().map(|quota| (&quota.scope, &quota.resource));
+        let mut seen: BTreeSet<_> = declared.chain(absent).collect();
+        for (at, PlannedException { quota, fields, .. }) in self.exceptions.iter().enumerate() {
+            let problem = if !seen.insert((&quota.scope, &quota.resource)) {
+                format!(
+                    "names {} {}, which the plan declares elsewhere too: keep one",
+                    quota.scope, quota.resource
+                )
+            } else if let Some(field) = fields.iter().find(|field| field.ends_tier()) {
+                format!("sets {field}, which takes a quota off its template: declare the quota under scopes")
+            } else if fields.is_empty() {
+                "names no field: give policy or cleared".to_owned()
+            } else {
+                continue;
+            };
+            return Err(Malformed::new(format!("plan.exceptions[{at}]"), problem));
         }
         Ok(())
     }

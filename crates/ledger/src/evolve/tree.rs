@@ -117,7 +117,7 @@ impl State {
             self.note(
                 id,
                 format!(
-                    "{} lost these labels: {}; a patch (--patch) keeps the labels that it does not name",
+                    "{} lost these labels: {}; a patch keeps the labels that it does not name",
                     scope.path,
                     lost.join(", ")
                 ),

@@ -4,10 +4,13 @@
 //! What is taken, locked, scheduled or on loan is no part of a plan.
 
 use crate::automation::Source;
-use crate::command::{Plan, PlannedQuota, PlannedScope, PutTemplate, SetPrice, TemplateQuota};
+use crate::command::{
+    Plan, PlannedException, PlannedQuota, PlannedScope, PutTemplate, SetPrice, TemplateQuota,
+};
+use crate::decide::quota::place::tiers_may_exceed;
 use crate::money::{PriceKey, step_at};
 use crate::pool::View;
-use crate::tree::{ChildPolicy, Template};
+use crate::tree::{ChildPolicy, Exceptions, Template};
 use crate::{
     Amount, Limit, LogTime, Name, Quota, QuotaName, ResourceId, Scope, ScopeId, State, as_said, rules,
 };
@@ -112,6 +115,9 @@ pub fn omit_rule_quotas(state: &State, scope: &Scope, planned: &mut PlannedScope
         (assignment.template().and_then(|name| state.template(name)), state.is_rule_pending(scope));
     planned.quotas.retain(|quota| {
         let id = state.resource_id(&quota.resource).expect("it has a quota");
+        if exported_exceptions(state, scope, id).is_some() {
+            return false;
+        }
         let is_as_given = || {
             template
                 .and_then(|template| template.policy(id))
@@ -129,6 +135,32 @@ pub fn omit_rule_quotas(state: &State, scope: &Scope, planned: &mut PlannedScope
     });
 }
 
+/// The exceptions of the quotas that [`omit_rule_quotas`] drops.
+pub fn planned_exceptions(state: &State, scope: &Scope) -> Vec<PlannedException> {
+    let planned = |resource| {
+        let Exceptions { fields, values } = exported_exceptions(state, scope, resource)?;
+        let quota = QuotaName { scope: scope.path.clone(), resource: state.resource(resource).name.clone() };
+        Some(PlannedException { quota, fields: fields.clone(), policy: as_said(values) })
+    };
+    scope.accounts().iter().map(|account| account.resource).filter_map(planned).collect()
+}
+
+/// The exceptions of a quota, if they and its rule reproduce it. A clamped or autoscaled limit needs the whole policy.
+fn exported_exceptions<'a>(
+    state: &'a State,
+    scope: &'a Scope,
+    resource: ResourceId,
+) -> Option<&'a Exceptions> {
+    if !state.has(rules::EXPORTED_EXCEPTIONS) {
+        return None;
+    }
+    let exceptions = scope.quota(resource)?.exceptions()?;
+    let given = state.template(&state.winning_rule(scope)?.value.template)?.policy(resource)?;
+    let follows_rule = state.assignment(scope.id)?.quotas.get(&resource) == Some(&Source::Rule)
+        && (state.is_rule_pending(scope) || state.declared_policy(scope, resource)?.limit == given.limit);
+    follows_rule.then_some(exceptions)
+}
+
 fn has_planned_guarantee_below(state: &State, scope: &Scope, resource: ResourceId) -> bool {
     state.subtree(scope.id).skip(1).any(|below| {
         state.sharing_at((below.id, resource)).guaranteed() > 0
@@ -137,7 +169,8 @@ fn has_planned_guarantee_below(state: &State, scope: &Scope, resource: ResourceI
     })
 }
 
-/// The prices and exceptions of a scope. Empty at a cluster version that could not apply them.
+/// The prices of a scope, and its absent and oversubscribed quotas.
+/// Empty at a cluster version that could not apply them.
 pub fn supplement(state: &State, scope: &Scope, now: LogTime) -> Plan {
     if !state.has(rules::PLAN_SUPPLEMENTS) {
         return Plan::default();
@@ -176,7 +209,8 @@ fn current_prices(state: &State, key: PriceKey, now: LogTime) -> impl Iterator<I
     [(None, state.price_steps(key, None))].into_iter().chain(entries).filter_map(move |(entry, steps)| {
         let (resource, budget) = (state.resource(key.resource), state.resource(key.budget));
         let scope = key.scope.map(|scope| state.scope(scope).path.clone());
-        Some(SetPrice::of_unit_price(resource, scope, budget, entry, Some(step_at(steps, now)?.amount?)))
+        let price = SetPrice::of_unit_price(resource, scope, budget, entry, step_at(steps, now)?.amount);
+        (price.amount.is_some() || price.is_requirement()).then_some(price)
     })
 }
 
@@ -225,6 +259,7 @@ fn exceeds_limit_above(state: &State, scope: &Scope, resource: ResourceId) -> bo
     let limited = |above: &Scope| Some((above.id, units(above).filter(|units| *units < i128::MAX)?));
     let Some((above, ceiling)) = state.path_up(scope.id).skip(1).find_map(limited) else { return false };
     match state.rules(scope.id).child_policy {
+        child_policy if tiers_may_exceed(state, child_policy) => false,
         ChildPolicy::Unchecked => false,
         ChildPolicy::SumWithinParent
             if state

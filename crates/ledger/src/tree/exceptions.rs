@@ -13,6 +13,7 @@ pub struct Exceptions {
 impl Exceptions {
     pub(crate) fn of(mut fields: Vec<PolicyField>, policy: &Policy) -> Self {
         fields.sort_unstable();
+        fields.dedup();
         Self { values: policy.only(&fields), fields }
     }
 
@@ -20,8 +21,7 @@ impl Exceptions {
         Self { fields: Vec::new(), values: Policy::inheriting() }
     }
 
-    /// Their names in the protocol.
-    pub fn names(&self) -> impl Iterator<Item = &'static str> {
-        PolicyField::named().filter(|(field, _)| self.fields.contains(field)).map(|(_, name)| name)
+    pub fn names(&self) -> impl Iterator<Item = String> {
+        self.fields.iter().map(ToString::to_string)
     }
 }

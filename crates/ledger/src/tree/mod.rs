@@ -1,6 +1,7 @@
 //! Resources, scopes and their quotas, templates and loans.
 
 mod autoscale;
+mod cap_name;
 mod exceptions;
 mod floors;
 mod increase;
@@ -33,9 +34,9 @@ use rust_decimal::Decimal;
 use crate::{Amount, Name, Revision};
 
 pub use self::{
-    autoscale::*, exceptions::*, floors::*, increase::*, label_cap::*, meter::*, pacing::*, path_history::*,
-    policy::*, quota::*, resource::*, schema::*, scope::*, sharing::*, template::*, timing::*, transfer::*,
-    window::*,
+    autoscale::*, cap_name::*, exceptions::*, floors::*, increase::*, label_cap::*, meter::*, pacing::*,
+    path_history::*, policy::*, quota::*, resource::*, schema::*, scope::*, sharing::*, template::*,
+    timing::*, transfer::*, window::*,
 };
 pub(crate) use self::{path_index::*, promise::*};
 

@@ -86,22 +86,33 @@ impl<A: Copy> Pacing<A> {
         mapped
     }
 
-    /// Sorts the caps, so that equal policies have equal encodings.
-    pub(crate) fn checked(mut self, prefix: &str) -> Result<Self, Malformed> {
-        self.sharing = self.sharing.checked(prefix)?;
-        let malformed = |field, problem| Err(Malformed::new(format!("{prefix}{field}"), problem));
+    /// Equal policies then have equal encodings.
+    pub(super) fn sort_caps(&mut self) {
+        self.caps.sort_by_key(|cap| cap.every.mean_ms());
+        self.label_caps.sort_by_key(|it| (it.selector.clone(), it.cap.every.mean_ms()));
+    }
+
+    pub(crate) fn check_cap_count(&self, prefix: &str) -> Result<(), Malformed> {
         for (field, count, most) in
             [("caps", self.caps.len(), MAX_CAPS), ("label_caps", self.label_caps.len(), MAX_LABEL_CAPS)]
         {
             if count > most {
-                return malformed(field, format!("has {count}; at most {most} are allowed"));
+                let problem = format!("has {count}; at most {most} are allowed");
+                return Err(Malformed::new(format!("{prefix}{field}"), problem));
             }
         }
-        self.label_caps.sort_by_key(|it| (it.selector.clone(), it.cap.every.mean_ms()));
+        Ok(())
+    }
+
+    /// Also sorts the caps.
+    pub(crate) fn checked(mut self, prefix: &str) -> Result<Self, Malformed> {
+        self.sharing = self.sharing.checked(prefix)?;
+        let malformed = |field, problem| Err(Malformed::new(format!("{prefix}{field}"), problem));
+        self.check_cap_count(prefix)?;
+        self.sort_caps();
         if let Some([it, _]) = self.label_caps.windows(2).find(|pair| pair[0].id() == pair[1].id()) {
             return malformed("label_caps", format!("has two per {} on {}", it.cap.every, it.selector));
         }
-        self.caps.sort_by_key(|cap| cap.every.mean_ms());
         match self.caps.windows(2).find(|pair| pair[0].every.mean_ms() == pair[1].every.mean_ms()) {
             Some(pair) => malformed("caps", format!("has two per {}", pair[0].every)),
             None => Ok(self),

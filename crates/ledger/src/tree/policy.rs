@@ -1,10 +1,11 @@
 //! The policy on one (scope, resource).
 
+use std::fmt;
 use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::{Pacing, Sharing, Timing};
+use super::{CapName, Pacing, Sharing, Timing};
 use crate::Amount;
 
 /// A ceiling.
@@ -186,7 +187,8 @@ impl Policy {
                 PolicyField::MaxRun => pacing.sharing.max_run_ms = new.sharing().max_run_ms,
                 PolicyField::HalfLife => pacing.sharing.half_life_ms = new.sharing().half_life_ms,
                 PolicyField::AutoApprove => pacing.auto_approve = new.pacing().auto_approve,
-                _ => timing.take(*field, new.timing()),
+                PolicyField::Cap(name) => pacing.set_cap(name, new.pacing().named_cap(name)),
+                _ => timing.take(field, new.timing()),
             }
         }
         // An older client can clear the rate, and cannot name its refund.
@@ -203,8 +205,9 @@ impl Policy {
         Self::inheriting().changed(self, Some(fields))
     }
 
-    pub(crate) fn agrees_on(&self, other: &Self, field: PolicyField) -> bool {
-        self.only(&[field]) == other.only(&[field])
+    pub(crate) fn agrees_on(&self, other: &Self, field: &PolicyField) -> bool {
+        let field = std::slice::from_ref(field);
+        self.only(field) == other.only(field)
     }
 
     /// The hard limit times the overcommit ratio; `None` when it is no amount.
@@ -223,7 +226,7 @@ impl Policy {
 }
 
 /// A part of a policy that can be changed by itself.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
 #[allow(missing_docs, reason = "each is the field of Terms or Timing with its name, or the limit")]
 pub enum PolicyField {
     Limit,
@@ -256,6 +259,18 @@ pub enum PolicyField {
     MaxRun,
     HalfLife,
     AutoApprove,
+    /// One cap or label cap.
+    Cap(Box<CapName>),
+}
+
+/// Its name in the protocol, or the window and selector of a single cap.
+impl fmt::Display for PolicyField {
+    fn fmt(&self, f: &mut fmt::Formatter<'_>) -> fmt::Result {
+        match self {
+            Self::Cap(name) => write!(f, "cap per {name}"),
+            _ => Self::named().filter(|(field, _)| field == self).try_for_each(|(_, name)| f.write_str(name)),
+        }
+    }
 }
 
 impl PolicyField {
@@ -299,7 +314,7 @@ impl PolicyField {
         (Self::Autoscale, "autoscale"),
     ];
 
-    /// Every field with its name in the protocol.
+    /// Every field but the single caps, with its name in the protocol.
     pub fn named() -> impl Iterator<Item = (Self, &'static str)> {
         Self::WITH_TIMING.into_iter().chain([
             (Self::Caps, "caps"),
@@ -313,6 +328,15 @@ impl PolicyField {
             (Self::HalfLife, "half_life_ms"),
             (Self::AutoApprove, "auto_approve"),
         ])
+    }
+
+    pub fn single_cap(&self) -> Option<&CapName> {
+        if let Self::Cap(name) = self { Some(name) } else { None }
+    }
+
+    /// Whether setting it takes a quota off its template, so that it cannot be an exception.
+    pub fn ends_tier(&self) -> bool {
+        matches!(self, Self::Limit | Self::Autoscale)
     }
 
     /// The mask that replaces a policy, its label caps included.

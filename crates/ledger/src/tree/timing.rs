@@ -89,7 +89,7 @@ impl<A: Copy> Timing<A> {
     }
 
     /// Takes one field from another, if it is one of these.
-    pub(crate) fn take(&mut self, field: PolicyField, from: &Self) {
+    pub(crate) fn take(&mut self, field: &PolicyField, from: &Self) {
         match field {
             PolicyField::Period => self.period = from.period,
             PolicyField::Anchor => self.anchor = from.anchor,

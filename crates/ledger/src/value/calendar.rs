@@ -63,6 +63,11 @@ impl Every {
         }
     }
 
+    /// The inverse of [`Self::mean_ms`], which prefers the units of the calendar.
+    pub(crate) fn with_mean(ms: u64) -> Self {
+        UNITS.iter().map(|(unit, _)| *unit).find(|unit| unit.mean_ms() == ms).unwrap_or(Self::Span(ms))
+    }
+
     /// How long it is on average.
     pub(crate) fn mean_ms(self) -> u64 {
         match self {

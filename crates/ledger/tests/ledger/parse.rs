@@ -333,7 +333,7 @@ fn quota(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Action>
             let terms = TERMS.iter().map(|(key, _)| *key);
             terms
                 .chain(parse_automation::AUTOSCALE_KEYS)
-                .chain(["if_version", "effective_in", "limit"])
+                .chain(["if_version", "effective_in", "limit", "cap_changes"])
                 .collect()
         }
         "override" => vec!["if_version", "start_in", "end_in", "reason"],
@@ -393,11 +393,15 @@ fn patch(arguments: &Arguments) -> Result<(Made<NewPolicy>, Option<Vec<PolicyFie
     let mut fields: Vec<PolicyField> = TERMS
         .iter()
         .filter(|(key, _)| arguments.key(key).is_some())
-        .map(|(_, field)| *field)
+        .map(|(_, field)| field.clone())
         .chain(arguments.key("limit").map(|_| PolicyField::Limit))
         .collect();
+    let mut policy = terms(arguments)?;
+    for change in arguments.key("cap_changes").unwrap_or("").split_terminator(';') {
+        fields.push(parse_time::cap_change(change, &mut policy.pacing)?);
+    }
     fields.sort();
-    let mut policy = terms(arguments)?.checked("policy.");
+    let mut policy = policy.checked("policy.");
     if let Some(text) = arguments.key("limit") {
         let limit = limit("policy.limit.amount", text)?;
         policy = policy.and_then(|policy| Ok(NewPolicy { limit: limit?, ..policy }));

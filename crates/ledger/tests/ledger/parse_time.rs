@@ -1,7 +1,7 @@
 //! What scripts say of periods, rates, caps, spends, credits, prices and bookings.
 
 use quorate_ledger::command::Action;
-use quorate_ledger::tree::{Cap, CapSelector, LabelCap, Pacing, Rate, Sharing, Timing};
+use quorate_ledger::tree::{Cap, CapName, CapSelector, LabelCap, Pacing, PolicyField, Rate, Sharing, Timing};
 use quorate_ledger::value::{Anchor, Every, Month, Zone};
 use quorate_ledger::*;
 use rust_decimal::Decimal;
@@ -40,6 +40,21 @@ pub fn timing(arguments: &Arguments) -> Result<Timing<Decimal>> {
         count_denials: said("count_denials") == Some("true"),
         autoscale: said("autoscale").map(|bounds| autoscale(bounds, arguments)).transpose()?.map(Box::new),
     })
+}
+
+/// Reads `40/day` or `none/month,model=large`, and adds the cap, if any, to `pacing`.
+pub fn cap_change(text: &str, pacing: &mut Pacing<Decimal>) -> Result<PolicyField> {
+    let (head, selector) = text.split_once(',').map_or((text, None), |(head, label)| (head, Some(label)));
+    let (amount, every) = head.split_once('/').ok_or("a cap is like 20/day")?;
+    let (every, selector) = (Every::parse(every)?, selector.map(CapSelector::parse).transpose()?);
+    if amount != "none" {
+        let cap = Cap { amount: decimal(amount)?, every };
+        match selector.clone() {
+            Some(selector) => pacing.label_caps.push(LabelCap { cap, selector }),
+            None => pacing.caps.push(cap),
+        }
+    }
+    Ok(PolicyField::Cap(CapName::new(every, selector).into()))
 }
 
 pub fn pacing(arguments: &Arguments) -> Result<Pacing<Decimal>> {

@@ -239,7 +239,10 @@ impl World {
                         .iter()
                         .filter(|(field, _)| *field < PolicyField::Period)
                         .enumerate();
-                    fields.filter(|(bit, _)| mask & (1 << bit) != 0).map(|(_, (field, _))| *field).collect()
+                    fields
+                        .filter(|(bit, _)| mask & (1 << bit) != 0)
+                        .map(|(_, (field, _))| field.clone())
+                        .collect()
                 };
                 let fields = mask.as_ref().map(chosen).filter(|fields| !fields.is_empty());
                 let mut policy = policy(&place.1, new)?;

@@ -48,7 +48,9 @@ fn of_action(action: &Action) -> Version {
         SetQuota(set) => {
             let names = |first| set.fields.iter().flatten().any(|field| *field >= first);
             let mask = [(13, PolicyField::Period), (14, PolicyField::Caps), (15, PolicyField::LabelCaps)];
-            of_policy(&set.policy).max(newest(mask.map(|(version, first)| (version, names(first)))))
+            let has_single_cap = set.fields.iter().flatten().any(|field| field.single_cap().is_some());
+            let of_mask = newest(mask.map(|(version, first)| (version, names(first))));
+            of_policy(&set.policy).max(of_mask).max(newest([(17, has_single_cap)]))
         }
         PutTemplate(template) => {
             template.quotas.iter().map(|quota| of_policy(&quota.policy)).fold(OLDEST, Version::max)
@@ -124,6 +126,7 @@ fn of_plan(plan: &Plan) -> Version {
     let of_lists = newest([
         (13, plan.prune || !plan.rules.is_empty() || !plan.grants.is_empty()),
         (14, plan.supplement_size() > 0),
+        (17, !plan.exceptions.is_empty()),
         (15, plan.prices.iter().any(SetPrice::is_markup)),
         (15, plan.rules.iter().any(|(_, rule)| rule.creates_grandchildren())),
     ]);

@@ -297,6 +297,7 @@ fn inherit_settings(
         half_life_ms,
         auto_approve,
         tz_rule: _,
+        cap_changes: _,
     } = present;
     keep(&mut policy.soft, soft, has(2));
     // A timer goes with its threshold.

@@ -39,6 +39,7 @@ pub(crate) struct Places {
     quotas: HashMap<(usize, Box<str>), (Origin, usize)>,
     grants: Vec<Mark>,
     prices: IndexMap<Box<str>, Origin>,
+    exceptions: Vec<Mark>,
     absent_quotas: Vec<Mark>,
     oversubscribed_quotas: Vec<Mark>,
     /// By `SCOPE//NAME`, which no path contains.
@@ -106,6 +107,8 @@ pub(super) fn merge(encoder: Encoder) -> Result<(v1::Plan, Places), Conflict> {
             add(&mut plan.prices, &mut places.prices, price, &key, origin)
                 .map_err(|first| places.repeated(&what, first, origin))?;
         }
+        plan.exceptions.extend(part.exceptions);
+        places.exceptions.resize(plan.exceptions.len(), mark);
         plan.absent_quotas.extend(part.absent_quotas);
         places.absent_quotas.resize(plan.absent_quotas.len(), mark);
         plan.oversubscribed_quotas.extend(part.oversubscribed_quotas);
@@ -269,6 +272,7 @@ impl Places {
         match (list, first_step(rest)) {
             ("grants", _) => self.within::<v1::RoleGrant>(*self.grants.get(index)?, rest),
             ("prices", _) => self.within::<v1::PlannedPrice>(self.prices.get_index(index)?.1.mark, rest),
+            ("exceptions", _) => self.within::<v1::PlannedException>(*self.exceptions.get(index)?, rest),
             ("absent_quotas", _) => self.within::<v1::QuotaName>(*self.absent_quotas.get(index)?, rest),
             ("oversubscribed_quotas", _) => {
                 self.within::<v1::QuotaName>(*self.oversubscribed_quotas.get(index)?, rest)

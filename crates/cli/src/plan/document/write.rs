@@ -70,12 +70,14 @@ fn each_item(
         prices,
         absent_quotas,
         oversubscribed_quotas,
+        exceptions,
     } = plan;
     list("resources", resources, &mut take)?;
     list("templates", templates, &mut take)?;
     list("scopes", scopes, &mut take)?;
     list("grants", grants, &mut take)?;
     list("rules", rules, &mut take)?;
+    list("exceptions", exceptions, &mut take)?;
     list("prices", prices, &mut take)?;
     list("absent_quotas", absent_quotas, &mut take)?;
     list("oversubscribed_quotas", oversubscribed_quotas, &mut take)

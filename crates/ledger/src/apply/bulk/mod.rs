@@ -1,6 +1,7 @@
 //! Requests of several parts: batches, templates, plans and extensions of bookings. All parts are carried out,
 //! each seeing what those before it did, or none is.
 
+mod exceptions;
 mod extension;
 pub(crate) mod prune;
 mod supplement;
@@ -213,6 +214,7 @@ impl Parts<'_> {
             self.act(Action::Automation(Box::new(AutomationChange::PutRule(named, rule))))?;
         }
         self.supplement(plan)?;
+        self.exceptions(&plan.exceptions)?;
         let mut grants = plan.grants.iter().cloned().map(AccessChange::Grant);
         grants.try_for_each(|grant| self.act(Action::Access(Box::new(grant))))
     }
@@ -351,7 +353,7 @@ impl Parts<'_> {
         {
             let text = format!(
                 "autoscales, so its limit is {kept} and the declared {ignored} is ignored; change its bounds, or use \
-                 quota set --patch"
+                 quota set"
             );
             self.note(scope.id, resource, &text);
         }

@@ -56,6 +56,11 @@ fn unnamed(state: &State, plan: &Plan) -> Vec<Command> {
             }
         }
     }
+    let excepted: BTreeSet<_> =
+        plan.exceptions.iter().map(|it| (&it.quota.scope, &it.quota.resource)).collect();
+    deletions.retain(|deletion| {
+        !matches!(&deletion.action, Action::DeleteQuota(quota) if excepted.contains(&(&quota.scope, &quota.resource)))
+    });
     deletions
 }
 

@@ -157,6 +157,7 @@ impl<'a> Permit<'a> {
         self.plan(plan)?;
         self.sees(plan.prices.iter().filter_map(|price| price.scope.as_ref()))?;
         self.sees(plan.absent.iter().chain(&plan.oversubscribed).map(|quota| &quota.scope))?;
+        self.sees(plan.exceptions.iter().map(|exception| &exception.quota.scope))?;
         self.sees(plan.rules.iter().map(|(named, _)| &named.scope))?;
         self.sees(plan.grants.iter().filter_map(|grant| grant.scope.as_ref()))
     }

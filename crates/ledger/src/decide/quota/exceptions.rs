@@ -17,8 +17,7 @@ const ENDED_BY_DOWNGRADE: [PolicyField; 7] = [
 
 /// Whether an assigned quota stays so after a change of the `named` fields, or of its whole policy.
 pub(crate) fn keeps_tier(state: &State, named: Option<&[PolicyField]>) -> bool {
-    let pins = |field: &PolicyField| matches!(field, PolicyField::Limit | PolicyField::Autoscale);
-    state.has(rules::EXCEPTIONS) && named.is_some_and(|named| !named.iter().any(pins))
+    state.has(rules::EXCEPTIONS) && named.is_some_and(|named| !named.iter().any(PolicyField::ends_tier))
 }
 
 /// The exceptions once a change of the `named` fields has led to a policy; `None` if the quota is manual then.
@@ -32,14 +31,32 @@ pub(crate) fn after_patch(
     let named = named.filter(|_| keeps_tier(state, named) && state.is_assigned(scope.id, resource))?;
     let template =
         state.winning_rule(scope).and_then(|rule| state.template(&rule.value.template)?.policy(resource));
-    let is_handed_back = |field: &PolicyField| template.is_some_and(|it| it.agrees_on(policy, *field));
+    let is_handed_back = |field: &PolicyField| template.is_some_and(|it| it.agrees_on(policy, field));
     let Exceptions { mut fields, values } =
         scope.quota(resource)?.exceptions().cloned().unwrap_or_else(Exceptions::none);
-    fields.retain(|field| !named.contains(field));
+    if named.iter().any(|field| field.single_cap().is_some()) {
+        // Caps that are not in force end here, or they could pile up over many templates.
+        fields.retain(|field| {
+            let Some(name) = field.single_cap() else { return true };
+            policy.agrees_on(&values, field)
+                && (policy.pacing().named_cap(name).is_some()
+                    || template.is_some_and(|template| template.pacing().named_cap(name).is_some()))
+        });
+    }
+    // An exception of a whole list includes its single caps.
+    let named: Vec<_> =
+        named.iter().map(|field| list_among(field, &fields).unwrap_or(field).clone()).collect();
+    fields.retain(|field| !named.contains(field) && list_among(field, &named).is_none());
     // A dormant exception has its value only there.
     let values = policy.changed(&values, Some(&fields));
-    fields.extend(named.iter().filter(|field| !is_handed_back(field)));
+    fields.extend(named.into_iter().filter(|field| !is_handed_back(field)));
     Some(Exceptions::of(fields, &values).into())
+}
+
+/// The list that a single cap belongs to, if `fields` has it.
+fn list_among<'a>(field: &PolicyField, fields: &'a [PolicyField]) -> Option<&'a PolicyField> {
+    let list = field.single_cap()?.list();
+    fields.iter().find(|other| **other == list)
 }
 
 /// The policy of a template with the exceptions of a quota, and those exceptions if some of them end.
@@ -60,7 +77,7 @@ pub(crate) fn over_template(
     {
         return (wanted, None);
     }
-    let kept = exceptions.fields.iter().copied().filter(|field| !ENDED_BY_DOWNGRADE.contains(field));
+    let kept = exceptions.fields.iter().filter(|field| !ENDED_BY_DOWNGRADE.contains(field)).cloned();
     let kept = Exceptions::of(kept.collect(), &exceptions.values);
     (overlaid(quota, template, &kept), (kept != *exceptions).then(|| kept.into()))
 }
@@ -71,7 +88,11 @@ fn is_downgrade(old: &Policy, new: &Policy) -> bool {
 
 /// Leaves out the exceptions that would make the policy invalid, as an anchor without a period does. A guarantee is
 /// lowered to the limit, since the rest would only keep others out.
-fn overlaid(quota: &Quota, template: &Policy, Exceptions { fields, values }: &Exceptions) -> Policy {
+pub(crate) fn overlaid(
+    quota: &Quota,
+    template: &Policy,
+    Exceptions { fields, values }: &Exceptions,
+) -> Policy {
     let valid = |base: &Policy, fields: &[PolicyField]| {
         let mut policy = base.changed(values, Some(fields));
         if let Some(limit) = quota.nested_limit(&policy).filter(|_| fields.contains(&PolicyField::Guarantee))
@@ -82,7 +103,7 @@ fn overlaid(quota: &Quota, template: &Policy, Exceptions { fields, values }: &Ex
     };
     valid(template, fields).unwrap_or_else(|| {
         let groups =
-            fields.chunk_by(|one, next| (*one, *next) == (PolicyField::Burst, PolicyField::MaxBurst));
+            fields.chunk_by(|one, next| matches!((one, next), (PolicyField::Burst, PolicyField::MaxBurst)));
         // Twice, since a time zone needs the caps that come after it.
         groups
             .clone()

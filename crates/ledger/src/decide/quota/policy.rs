@@ -8,7 +8,7 @@ use crate::tree::Terms;
 use crate::{Amount, Limit, Malformed, Policy, ResourceId, ResourceKind, State};
 
 /// The numbers of a policy at the scale of a resource; their combination is not looked at.
-pub(super) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> Result<Policy, Malformed> {
+pub(crate) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> Result<Policy, Malformed> {
     let amount = |field: &str, number: Option<Decimal>| {
         number.map(|number| at_scale_of(state, resource, field, number)).transpose()
     };
@@ -118,6 +118,7 @@ pub(super) fn check(policy: &Policy) -> Result<(), Malformed> {
     if policy.sharing().lend.is_some() && policy.sharing().guarantee.is_none() {
         return wrong("lend", "is for a guarantee, and there is none".into());
     }
+    policy.pacing().check_cap_count("policy.")?;
     policy.timing().check(policy.pacing())?;
     policy.check_autoscale()?;
     match (terms.default_ttl_ms, terms.max_ttl_ms) {

@@ -103,6 +103,7 @@ pub fn parts(
             pack::absent(&plan.absent, part_bytes),
             pack::rules(&plan.rules, part_bytes),
             pack::absent(&plan.absent, part_bytes),
+            pack::exceptions(&plan.exceptions, part_bytes),
             pack::prices(&plan.prices, bulk::most_scans(&state), part_bytes),
             pack::grants(&plan.grants, part_bytes),
         ]

@@ -4,7 +4,9 @@ use std::collections::{BTreeMap, BTreeSet};
 
 use super::order::{Step, Steps};
 use crate::automation::{AssignmentRule, Named};
-use crate::command::{Action, Assignment, Batch, MAX_BATCH, Plan, PlannedQuota, PlannedScope, SetPrice};
+use crate::command::{
+    Action, Assignment, Batch, MAX_BATCH, Plan, PlannedException, PlannedQuota, PlannedScope, SetPrice,
+};
 use crate::{Command, Labels, Name, Path, QuotaName};
 
 /// Upper bounds on encoded sizes, without the texts: of a policy, and of anything else.
@@ -180,6 +182,19 @@ pub(super) fn absent(quotas: &[QuotaName], part_bytes: usize) -> Vec<Command> {
     // Each may be a deletion and an exemption.
     let size = (part_bytes / quotas.iter().map(name_bytes).max().unwrap_or(1)).clamp(1, MAX_BATCH / 2);
     quotas.chunks(size).map(|quotas| applying(Plan { absent: quotas.to_vec(), ..Plan::default() })).collect()
+}
+
+pub(super) fn exceptions(exceptions: &[PlannedException], part_bytes: usize) -> Vec<Command> {
+    let bytes = |exception: &PlannedException| {
+        let fields = exception.fields.iter().map(|field| ITEM_BYTES + field.to_string().len());
+        name_bytes(&exception.quota) + POLICY_BYTES + fields.sum::<usize>()
+    };
+    // Each may change a quota and its source.
+    let size = (part_bytes / exceptions.iter().map(bytes).max().unwrap_or(1)).clamp(1, MAX_BATCH / 2);
+    exceptions
+        .chunks(size)
+        .map(|part| applying(Plan { exceptions: part.to_vec(), ..Plan::default() }))
+        .collect()
 }
 
 pub(super) fn prices(prices: &[SetPrice], most: usize, part_bytes: usize) -> Vec<Command> {

@@ -8,7 +8,7 @@ use super::overlay::{putting, resolved};
 use crate::automation::Source;
 use crate::command::{
     Action, ApproveIncrease, AutomationChange, CancelSchedule, CreateScope, DeleteQuota, DeleteScope,
-    MoveScope, SetPrice, UpdateResource,
+    MoveScope, Plan, SetPrice, UpdateResource,
 };
 use crate::event::{AutomationEvent, RuleApplied, Touched};
 use crate::money::PriceStep;
@@ -30,7 +30,18 @@ impl Replay {
             Body::QuotaSet { .. }
                 if event.details.exceptions.is_some() && self.pin_of(event.touched.first()?).is_none() =>
             {
-                self.force(&unconditional(command))
+                let Action::ApplyPlan(plan) = &command.action else {
+                    return self.force(&unconditional(command));
+                };
+                let Touched { path, name, .. } = event.touched.first()?;
+                let own = plan
+                    .exceptions
+                    .iter()
+                    .find(|it| it.quota.scope == *path && it.quota.resource == *name)?;
+                self.act(Action::ApplyPlan(Box::new(Plan {
+                    exceptions: vec![own.clone()],
+                    ..Plan::default()
+                })))
             }
             Body::QuotaSet { policy, .. } => self.set_quota(event.touched.first()?, Some(policy)),
             Body::QuotaDeleted { .. } => self.set_quota(event.touched.first()?, None),

@@ -233,8 +233,7 @@ fn policy_text(policy: &Policy) -> String {
 }
 
 fn field_names(fields: &[PolicyField]) -> String {
-    let named = PolicyField::named().filter(|(field, _)| fields.contains(field));
-    named.map(|(_, name)| name).collect::<Vec<_>>().join(", ")
+    fields.iter().map(ToString::to_string).collect::<Vec<_>>().join(", ")
 }
 
 fn scheduled(item: &Scheduled) -> String {

@@ -59,6 +59,7 @@ impl Search {
             self.path(&scope.path);
             scope.quotas.iter().for_each(|it| self.policy(&it.policy));
         }
+        plan.exceptions.iter().for_each(|it| self.policy(&it.policy));
         plan.rules.iter().for_each(|(_, rule)| self.rule(rule));
         plan.prices.iter().for_each(|price| self.price(price));
     }

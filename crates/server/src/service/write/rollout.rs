@@ -9,13 +9,15 @@ use futures_util::{Stream, StreamExt as _, stream};
 use prost::Message as _;
 use quorate_base::long_work::wait_aside;
 use quorate_base::panics::{Isolated, isolate};
+use quorate_base::reason;
 use quorate_codec::command::Message;
 use quorate_codec::{command, event, plan};
 use quorate_ledger::command::Action;
 use quorate_ledger::query::rollout;
-use quorate_ledger::{Event, LogTime, Malformed, Revision, State};
+use quorate_ledger::{Event, LogTime, Malformed, Rejection, Revision, State};
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
+use quorate_proto::version::Versioned as _;
 use tokio::sync::{Semaphore, mpsc};
 use tokio::time::{timeout, timeout_at};
 
@@ -128,6 +130,14 @@ impl Service {
             caller.sight.rejection(&mut rejection);
             Failure::rejected(Box::new(rejection), revision, false)
         };
+        // Otherwise only a late part would be refused, after the others were applied.
+        if let Some(field) = request.newest_field().filter(|field| field.version > state.version()) {
+            let violations = vec![field.violation(state.version())];
+            return Err(rejected(Rejection::PreconditionFailed {
+                reason: reason::UPGRADE_REQUIRED.into(),
+                violations,
+            }));
+        }
         let actor = Arc::clone(&caller.actor);
         // The semaphore bounds it, so it takes none of the few threads that the node's own long work has.
         wait_aside(|| {
@@ -182,7 +192,7 @@ async fn receive<E: From<Failure>>(
         whole.diff |= diff;
         let piece = plan.unwrap_or_default();
         bytes += piece.encoded_len();
-        items += piece.resources.len() + piece.grants.len() + piece.rules.len();
+        items += piece.resources.len() + piece.grants.len() + piece.rules.len() + piece.exceptions.len();
         items += piece.prices.len() + piece.absent_quotas.len() + piece.oversubscribed_quotas.len();
         items += piece.templates.iter().map(|template| 1 + template.quotas.len()).sum::<usize>();
         items += piece.scopes.iter().map(|scope| 1 + scope.quotas.len()).sum::<usize>();
@@ -201,6 +211,7 @@ async fn receive<E: From<Failure>>(
         plan.grants.extend(piece.grants);
         plan.rules.extend(piece.rules);
         plan.prices.extend(piece.prices);
+        plan.exceptions.extend(piece.exceptions);
         plan.absent_quotas.extend(piece.absent_quotas);
         plan.oversubscribed_quotas.extend(piece.oversubscribed_quotas);
     }

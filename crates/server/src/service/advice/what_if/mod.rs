@@ -70,7 +70,9 @@ impl Service {
             return Err(Error::new(ErrorKind::Overloaded, problem).into());
         };
         let revision = self.reach(caller, None).await?;
-        let ignored = plan.as_ref().map_or(0, |plan| plan.prices.len() + plan.absent_quotas.len());
+        let ignored = plan
+            .as_ref()
+            .map_or(0, |plan| plan.prices.len() + plan.absent_quotas.len() + plan.exceptions.len());
         let overlay = self.overlay_of(plan, revision)?;
         let oldest = self.node.compacted_at() + 1;
         let first = self.node.first_at(from_ms, oldest, revision, caller.deadline).await?;

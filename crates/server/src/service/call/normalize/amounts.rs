@@ -60,6 +60,7 @@ impl<'a> Spelled<'a> {
             || ["inherit", "required", "optional"].iter().any(|word| text.eq_ignore_ascii_case(word));
         let length = match form {
             Form::Rate => text.rfind('/')?,
+            Form::Cap if text.starts_with("none/") => return None,
             Form::Cap => text.find('/')?,
             Form::Price | Form::Bound if text.ends_with('%') => return None,
             Form::Price if is_word() => return None,

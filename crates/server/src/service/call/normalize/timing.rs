@@ -20,6 +20,12 @@ fn cap(text: &str) -> Result<String, String> {
     Ok(format!("{}/{every}", amount.trim()))
 }
 
+fn label_cap(text: &str) -> Result<String, String> {
+    let Some((head, value)) = text.split_once('=') else { return Ok(text.to_owned()) };
+    let Some((head, key)) = head.rsplit_once(',') else { return Ok(text.to_owned()) };
+    Ok(format!("{},{}={}", cap(head)?, key.trim(), super::text::nfc(value.trim())))
+}
+
 pub(super) fn window(window: &str) -> Result<String, String> {
     // A unit alone, as in a rate. "m" is left out: it may mean a month.
     length(match &*window.trim().to_ascii_lowercase() {
@@ -38,7 +44,7 @@ pub(super) fn policy(
     has_zone: bool,
     prefix: Arguments<'_>,
 ) -> Result<(), Malformed> {
-    let v1::Policy { period, anchor, tz, tz_rule, rate, caps, label_caps, .. } = policy;
+    let v1::Policy { period, anchor, tz, tz_rule, rate, caps, label_caps, cap_changes, .. } = policy;
     let malformed = |field: &str, problem: String| Malformed::new(format!("{prefix}{field}"), problem);
     zone(tz, tz_rule).map_err(|problem| malformed("tz", problem))?;
     *period = length(period).map_err(|problem| malformed("period", problem))?;
@@ -46,10 +52,16 @@ pub(super) fn policy(
         *text = cap(text).map_err(|problem| malformed(&format!("caps[{at}]"), problem))?;
     }
     for (at, text) in label_caps.iter_mut().enumerate() {
-        let Some((head, value)) = text.split_once('=') else { continue };
-        let Some((head, key)) = head.rsplit_once(',') else { continue };
-        let head = cap(head).map_err(|problem| malformed(&format!("label_caps[{at}]"), problem))?;
-        *text = format!("{head},{}={}", key.trim(), super::text::nfc(value.trim()));
+        *text = label_cap(text).map_err(|problem| malformed(&format!("label_caps[{at}]"), problem))?;
+    }
+    for (at, text) in cap_changes.iter_mut().enumerate() {
+        let normalized = if text.contains('=') { label_cap(text) } else { cap(text) };
+        *text = normalized.map_err(|problem| malformed(&format!("cap_changes[{at}]"), problem))?;
+        if let Some((amount, name)) = text.split_once('/')
+            && amount.eq_ignore_ascii_case("none")
+        {
+            *text = format!("none/{name}");
+        }
     }
     if let Ok(instant) = anchor.parse::<Timestamp>() {
         if !has_zone {

@@ -4,8 +4,8 @@ use quorate_codec::plan;
 use quorate_ledger::automation::Named;
 use quorate_ledger::command::{MAX_BATCH, Plan};
 use quorate_ledger::query::{
-    global_prices, is_at_most, omit_rule_quotas, omit_template_quotas, planned_scope, planned_template,
-    supplement,
+    global_prices, is_at_most, omit_rule_quotas, omit_template_quotas, planned_exceptions, planned_scope,
+    planned_template, supplement,
 };
 use quorate_ledger::{LogTime, Malformed, Scope, ScopeId, State};
 use quorate_proto::v1;
@@ -139,6 +139,7 @@ impl Page {
         self.plan.scopes.extend(plan.scopes);
         self.plan.rules.extend(plan.rules);
         self.plan.prices.extend(plan.prices);
+        self.plan.exceptions.extend(plan.exceptions);
         self.plan.absent_quotas.extend(plan.absent_quotas);
         self.plan.oversubscribed_quotas.extend(plan.oversubscribed_quotas);
     }
@@ -205,17 +206,19 @@ impl Page {
                 continue;
             }
             let mut planned = planned_scope(state, scope);
+            let mut one = supplement(state, scope, self.now);
             // A rule above the subtree is not exported.
             if state
                 .winning_rule(scope)
                 .is_some_and(|rule| state.scope(rule.scope).path.as_str().len() >= within.len())
             {
                 omit_rule_quotas(state, scope, &mut planned);
+                one.exceptions = planned_exceptions(state, scope);
             }
             if compact {
                 omit_template_quotas(state, &mut planned);
             }
-            let mut one = Plan { scopes: vec![planned], ..supplement(state, scope, self.now) };
+            one.scopes.push(planned);
             if is_cut(scope, lowest) {
                 one.keep_unnamed.insert(scope.path.clone());
                 cursor.scope = last_below(state, scope).path.to_string();
