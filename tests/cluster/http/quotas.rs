@@ -31,7 +31,10 @@ async fn a_quota_is_created_read_changed_and_deleted_under_its_version() {
         let body = if method == "DELETE" { "" } else { r#"{"limit": 23}"# };
         first.send(method, path, body).await.problem(412, "VERSION_MISMATCH", "");
     }
-    assert_has(&http.send("PUT", path, &quota).await.expect(200), json!({"limit": "20", "soft": "16"}));
+    http.send("PUT", path, &quota).await.problem(409, "VERSION_MISMATCH", "");
+    assert_eq!(http.get(path).await["limit"], "21");
+    let current = http.with("if-match", &format!("\"{}\"", patched["version"]));
+    assert_has(&current.send("PUT", path, &quota).await.expect(200), json!({"limit": "20", "soft": "16"}));
     let replaced = http.send("PUT", path, json!({"limit": "unlimited"})).await.expect(200);
     assert_has(&replaced, json!({"limit": "unlimited", "soft": null, "burst": null, "available": null}));
 
@@ -186,4 +189,40 @@ async fn a_template_with_a_level_creates_its_scope() {
     }
     assert_has(&http.get("/api/v1/quotas/tenant-1:vcpus").await, json!({"kind": "tenant"}));
     http.post(path, json!({"entity_id": "tenant-1", "level": "team"})).await.problem(409, "SCOPE_EXISTS", "");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_stale_version_in_a_body_is_refused_on_every_route_that_replaces() {
+    let (_cluster, http) = of(1, ON).await;
+    quota(&http, "acme", 20).await;
+    let template = "/api/v1/quotas/templates/small";
+    let quotas = json!([{"resource": "memory_gb", "policy": {"limit": 8}}]);
+    http.send("PUT", template, json!({"quotas": quotas})).await.expect(200);
+    let mut read = http.get(template).await["template"].take();
+    read["description"] = "first".into();
+    http.send("PUT", template, &read).await.expect(200);
+    read["description"] = "second".into();
+    http.send("PUT", template, &read).await.problem(409, "TEMPLATE_VERSION_MISMATCH", "small");
+
+    let path = "/api/v1/scopes/acme/quotas/memory_gb";
+    let version = http.get(path).await["quota"]["version"].take();
+    let body = json!({"policy": {"limit": 10}, "version": version});
+    http.send("PUT", path, &body).await.expect(200);
+    http.send("PUT", path, &body).await.problem(409, "VERSION_MISMATCH", "");
+    http.with("if-match", "*").send("PUT", path, &body).await.expect(200);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_patch_changes_single_caps_or_replaces_their_list() {
+    let (_cluster, http) = of(1, ON).await;
+    let body = json!({"scope": "acme", "resource": "cost_usd", "limit": 300, "caps": ["20/day", "100/week"]});
+    let created = http.post(QUOTAS, body).await;
+    let patch = async |body: Value| http.send("PATCH", created.header("location"), body).await;
+    let merged =
+        patch(json!({"cap_changes": ["1k/Monthly", "none/week", "5/day,model=large"]})).await.expect(200);
+    assert_has(&merged, json!({"caps": ["20/day", "1000/month"], "label_caps": ["5/day,model=large"]}));
+    assert_eq!(patch(json!({"caps": ["9/hour"]})).await.expect(200)["caps"], json!(["9/hour"]));
+    patch(json!({"caps": [], "cap_changes": ["1/day"]})).await.problem(400, "MALFORMED", "as a whole");
+    let whole = json!({"limit": 1, "cap_changes": ["1/day"]});
+    http.send("PUT", created.header("location"), whole).await.problem(400, "MALFORMED", "only for a patch");
 }

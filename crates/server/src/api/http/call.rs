@@ -126,9 +126,14 @@ async fn decode(
 ) -> Result<Call, Problem> {
     let mut message = DynamicMessage::new(route.rpc.input());
     // A resource that was read can be sent back, with what cannot be changed of it.
-    let read_only = (route.is_rest() && route.method == "put").then(|| route.rpc.output());
-    let mut given =
-        aside_if(body.len() > json::LARGE_BYTES, || json::read::body(&mut message, &body, read_only))?;
+    let has_version = route.rpc.output().get_field_by_name("version").is_some();
+    let is_sent_back = route.method == "put" && (route.is_rest() || has_version);
+    let read_only = is_sent_back.then(|| route.rpc.output());
+    let (mut given, version) = aside_if(body.len() > json::LARGE_BYTES, || {
+        let given = json::read::body(&mut message, &body, read_only)?;
+        let version = if is_sent_back { json::read::version(&message.descriptor(), &body)? } else { None };
+        Ok::<_, Malformed>((given, version))
+    })?;
     parameters::read(&mut message, head.uri.query().unwrap_or_default(), &mut given)?;
     let variables = RawPathParams::from_request_parts(&mut head, &()).await;
     let variables = variables.map_err(|_| Malformed::new("path", "is not percent-encoded UTF-8"))?;
@@ -148,6 +153,13 @@ async fn decode(
     if route.is_command() {
         take_key(&mut message, &head.headers)?;
         take_version(&mut message, &head.headers)?;
+        // An explicit condition wins over the version that came along with the body.
+        if let Some(version) = version
+            && !head.headers.contains_key(header::IF_MATCH)
+            && !message.has_field_by_name("if_version")
+        {
+            message.set_field_by_name("if_version", version);
+        }
     }
 
     let read =

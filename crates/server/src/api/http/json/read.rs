@@ -38,6 +38,28 @@ pub(in crate::api::http) fn body(
     read.map_err(|error| if error.field.is_empty() { within("body", error) } else { error })
 }
 
+/// The `version` in the body of a resource that was read and is sent back, as a value of `if_version`.
+pub(in crate::api::http) fn version(
+    request: &MessageDescriptor,
+    body: &[u8],
+) -> Result<Option<Value>, Malformed> {
+    #[derive(Deserialize)]
+    struct Versioned<'a> {
+        #[serde(borrow)]
+        version: Option<&'a RawValue>,
+    }
+    let body = body.strip_prefix(b"\xEF\xBB\xBF").unwrap_or(body);
+    let Some(named) = names::find(request, "if_version") else { return Ok(None) };
+    if body.is_empty() {
+        return Ok(None);
+    }
+    let Versioned { version } =
+        serde_json::from_slice(body).map_err(|error| Malformed::new("body", error))?;
+    let version = version.map(|json| single(&named, json, &mut 0)).transpose();
+    // No resource has version 0, which typed clients send for a field that they have not set.
+    Ok(version.map_err(|error| within("version", error))?.filter(|version| *version != Value::U64(0)))
+}
+
 /// The members of an object in their order, repeated ones too.
 struct Members<'a>(Vec<(Cow<'a, str>, &'a RawValue)>);
 
