@@ -1,7 +1,7 @@
 # Customers that need no operator: `quorate apply -f examples/self-service.yaml`.
 #
 #   quorate reserve cloud/ada:vcpus=1                 # makes cloud/ada, on the trial tier
-#   quorate scope update cloud/ada --patch --label tier=pro   # moves it to the paid one
+#   quorate scope update cloud/ada --label tier=pro   # moves it to the paid one
 #   quorate rule explain cloud/ada
 templates:
   - name: cloud_trial

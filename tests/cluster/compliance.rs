@@ -54,7 +54,8 @@ async fn each_violation_fails_its_check_and_names_its_revisions() {
 
     let forced = shell.json("reserve acme/ml:vcpus=5 --force").await["hold_id"].take();
     let raised =
-        shell.json("quota set acme/ml vcpus 8 --enforcement off --why launch").await["revision"].take();
+        shell.json("quota set acme/ml vcpus 8 --replace --enforcement off --why launch").await["revision"]
+            .take();
     let report = shell.json("report compliance acme").await;
     assert_eq!(with_verdict(&report, "pass"), json!(["limit_changes", "retention"]));
     assert_eq!(findings(&report, "forced_grants")[0]["revisions"], json!([forced]));
@@ -68,7 +69,7 @@ async fn each_violation_fails_its_check_and_names_its_revisions() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_saved_export_gives_the_same_bytes_without_a_cluster_and_texts_stay_texts() {
     let (mut cluster, shell) = with_team().await;
-    shell.answer("quota set acme/ml vcpus 8 --why =1+<b>&").await;
+    shell.answer("quota set acme/ml vcpus 8 --replace --why =1+<b>&").await;
     let formats = [("html", "=1+&lt;b&gt;&amp;"), ("csv", ",'=1+<b>&\n"), ("json", "\"=1+<b>&\"")];
     for (format, _) in formats {
         let out = file(&shell, &format!("report.{format}"));
@@ -94,7 +95,7 @@ async fn a_saved_export_gives_the_same_bytes_without_a_cluster_and_texts_stay_te
 async fn compaction_leaves_no_pass_and_hides_no_violation_that_is_still_proven() {
     let (_cluster, shell) = with_team().await;
     let forced = shell.json("reserve acme/ml:vcpus=5 --force").await["hold_id"].take();
-    shell.answer("quota set acme/ml vcpus 6").await;
+    shell.answer("quota set acme/ml vcpus 6 --replace").await;
     shell.answer(&format!("events compact --through {forced}")).await;
     let report = shell.json("report compliance acme/ml").await;
     assert!(checks(&report).all(|check| check["verdict"] == "unknown"), "{report}");

@@ -62,6 +62,7 @@ mod over_time;
 mod overflow;
 mod overload;
 mod past;
+mod patches;
 mod plans;
 mod process;
 mod proofs;

@@ -79,8 +79,8 @@ async fn a_booking_keeps_its_room_until_it_is_cancelled() {
 #[tokio::test(flavor = "multi_thread")]
 async fn periods_and_rates_survive_an_export_and_a_table() {
     let (_cluster, shell) = one_node().await;
-    shell.answer(concat!("diff -f ", env!("CARGO_MANIFEST_DIR"), "/examples/monthly-tiers.yaml")).await;
-    shell.failure("quota set acme api_calls --rate 5/1s", 2, &["unlimited", "--patch"]).await;
+    shell.answer(concat!("diff -f ", env!("CARGO_MANIFEST_DIR"), "/examples/shipped-tiers.yaml")).await;
+    shell.failure("quota set acme api_calls", 2, &["give LIMIT or an option"]).await;
     shell
         .answer("quota set acme api_calls 9 --period month --anchor 2026-01-31 --tz Asia/Tokyo --rate 5/1s")
         .await;

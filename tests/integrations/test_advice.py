@@ -81,7 +81,7 @@ def test_a_team_of_the_pool_example_gets_its_gpus_by_the_advice(node):
     closed_with(node, EXAMPLES / "gpu-pool/plan.yaml")
     speech, serving = Tenant.of(node, "pool/speech"), Tenant.of(node, "pool/serving")
     job = ("reserve", "pool/speech:concurrent_gpus=20", "--ttl", "1h", "--name", "train-7")
-    lower = ("quota", "set", "pool/vision", "concurrent_gpus", "--patch", "--guarantee")
+    lower = ("quota", "set", "pool/vision", "concurrent_gpus", "--guarantee")
     assert speech.follow(*job, make_room=(*lower, "28")) == ""
     assert "train-7" in node.run(*speech.user, "usage", "view").stdout
     assert serving.follow("reserve", "pool/serving:concurrent_gpus=28", "--ttl", "1h", make_room=(*lower, "16")) == ""
@@ -115,8 +115,8 @@ def test_a_user_of_the_gateway_example_gets_past_each_cap_and_an_empty_wallet_sh
         standing = node.json(*ada.user, "usage", "view", "--resource", "output_tokens")["quotas"][0]
         return standing["available"], standing["advice"]
 
-    node.run("scope", "update", "llm/ada", "--patch", "--label", "tier=prepaid")
-    node.run("scope", "update", "llm/ada", "--patch", "--label", "region=eu")
+    node.run("scope", "update", "llm/ada", "--label", "tier=prepaid")
+    node.run("scope", "update", "llm/ada", "--label", "region=eu")
     available, advice = tokens()
     assert available == "0"
     assert "top up" in advice

@@ -126,7 +126,7 @@ def test_a_job_with_a_deadline_needs_no_room_beside_later_bookings(pool, vision,
 
 
 def test_a_job_stops_at_the_max_run_of_its_quota(pool, vision, node):
-    node.run("quota", "set", "pool", GPUS, "8", "--max-run", "10s")
+    node.run("quota", "set", "pool", GPUS, "8", "--replace", "--max-run", "10s")
     Job(vision, gang(1, 4, {"activeDeadlineSeconds": 600})).shows("Admitted")
     Job(vision, gang(1, 4)).shows("Admitted")
     becomes(lambda: "run time is over" in vision.server.call("GET", f"{vision.path}/events").text, True)

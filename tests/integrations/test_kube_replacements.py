@@ -490,7 +490,7 @@ def test_failing_open_spends_standbys_but_ungates_no_larger_pod(live_kube, node)
 
 def test_a_plain_pod_counts_past_a_max_run(live_kube, node):
     pool, vision = connect(live_kube)
-    node.run("quota", "set", "pool", GPUS, "8", "--max-run", "6s")
+    node.run("quota", "set", "pool", GPUS, "8", "--replace", "--max-run", "6s")
     assert "outlives it" in vision.try_create(gpu_pod(4)).headers["Warning"]
     becomes(lambda: live_kube.metric('changes_total{action="renew"}') >= 3, True)
     assert "exceeded quota" in refusal(vision.try_create(gpu_pod(1)))
@@ -593,9 +593,9 @@ def test_a_denied_bare_pod_reclaims_for_a_retry_of_its_size(live_kube):
 
 def test_a_replacement_passes_a_later_cut_within_its_run_but_no_limit(live_kube, node):
     pool, vision = connect(live_kube)
-    node.run("quota", "set", "pool", GPUS, "8", "--max-run", "1h")
+    node.run("quota", "set", "pool", GPUS, "8", "--replace", "--max-run", "1h")
     # Beside free room, the replacement could start a run of its own before its predecessor has gone.
-    node.run("quota", "set", "pool/vision", GPUS, "2")
+    node.run("quota", "set", "pool/vision", GPUS, "2", "--replace")
     vision.create(deployment(1, 2, queued()))
     runs(vision, 1)
     (before,), evicted = pool.holds(), running(vision)

@@ -91,7 +91,7 @@ def test_shares_survive_an_export_and_show_in_a_diff(node: Nodes) -> None:
 
 def test_flags_templates_and_tables_set_keep_and_clear_a_share(node: Nodes) -> None:
     node.run("apply", "-f", TABLE)
-    node.run("quota", "set", "pool/serving", GPUS, "--patch", "--weight", "3", "--notice", "0s")
+    node.run("quota", "set", "pool/serving", GPUS, "--weight", "3", "--notice", "0s")
     for columns, cells, expected in [
         ("weight,lead", "heavy,pat", ["16", "8", "3", 0]),
         ("guarantee,notice", "12,none", ["12", "8", "3", None]),
@@ -103,9 +103,9 @@ def test_flags_templates_and_tables_set_keep_and_clear_a_share(node: Nodes) -> N
     node.run("apply", "-f", "-", stdin=json.dumps({"templates": [{"name": "team", "quotas": [quota]}]}))
     node.run("template", "apply", "pool/serving", "team")
     assert sharing(node, "serving") == ["4", "0", "", 1000]
-    node.run("quota", "set", "pool/serving", GPUS, "--patch", "--guarantee", "none", "--notice", "none")
+    node.run("quota", "set", "pool/serving", GPUS, "--guarantee", "none", "--notice", "none")
     assert sharing(node, "serving") == ["", "", "", None]
-    assert "these settings: notice;" in node.run("quota", "set", "pool", GPUS, "64", "--preview").stdout
+    assert "these settings: notice;" in node.run("quota", "set", "pool", GPUS, "64", "--replace", "--preview").stdout
     assert "--weight: " in node.run("quota", "set", "pool/serving", GPUS, "9", "--weight", "0", code=2).stderr
 
 
@@ -130,7 +130,7 @@ def test_a_blocked_reserve_ends_by_a_signal_a_cancellation_its_deadline_or_its_g
 def test_a_waiter_that_has_become_invalid_ends_with_its_rejection(node: Nodes) -> None:
     hold = fill(node)
     with blocked(node, "--ttl", "1h") as (process, _):
-        node.run("quota", "set", "pool", GPUS, "--patch", "--max-ttl", "1m")
+        node.run("quota", "set", "pool", GPUS, "--max-ttl", "1m")
         node.run("release", hold)
         direct = node.run("reserve", f"pool/vision:{GPUS}=8", "--ttl", "1h", code=4)
         assert process.wait(TIMEOUT) == 4
@@ -162,7 +162,7 @@ def test_a_waiter_that_can_be_neither_read_nor_cancelled_has_an_unknown_outcome(
 
 def test_a_wait_that_ends_before_the_notice_of_its_victim_is_warned_of(node: Nodes) -> None:
     node.run("apply", "-f", TABLE)
-    node.run("quota", "set", "pool/vision", GPUS, "--patch", "--notice", "2h")
+    node.run("quota", "set", "pool/vision", GPUS, "--notice", "2h")
     node.run("reserve", f"pool/vision:{GPUS}=56", "--preemptible")
     for wait, flag, count in [("3h", "--check", 0), ("1h", "--check", 1), ("1h", "--no-block", 1)]:
         answer = node.run("reserve", f"pool/speech:{GPUS}=8", "--wait", wait, flag).stdout
@@ -179,7 +179,7 @@ def test_a_hopeless_denial_and_an_unknown_key_give_the_right_advice(node: Nodes)
 
 def test_a_victim_that_must_confirm_is_shown_as_overdue(node: Nodes) -> None:
     node.run("apply", "-f", TABLE)
-    node.run("quota", "set", "pool/speech", GPUS, "--patch", "--notice", "0s")
+    node.run("quota", "set", "pool/speech", GPUS, "--notice", "0s")
     victim = node.json("reserve", f"pool/speech:{GPUS}=56", "--preemptible", "--confirm-release")["hold_id"]
     with blocked(node) as (process, waiter):
         assert (

@@ -121,7 +121,7 @@ def test_a_job_outside_the_queue_rechecks_every_alternative(pool: Nodes) -> None
 
 
 def test_a_job_ends_with_its_run_time_wherever_that_comes_from(pool: Nodes, consumer: Nodes) -> None:
-    run(pool, "quota set acme a100 --patch --max-run 5s")
+    run(pool, "quota set acme a100 --max-run 5s")
     assert "may run for 5s" in run(consumer, f"run {A100}=1 --for 1h --wait 1h -- true", 125)
     with job(consumer, f"{H100}=1 --ttl 1h", "echo $QUORATE_HOLD; exec cat") as shortened:
         run(consumer, f"hold extend {line(shortened.stdout)} --for 5s")
@@ -166,7 +166,7 @@ def test_a_firm_job_with_a_run_time_is_renewed_for_as_long_as_is_allowed(pool: N
     with job(consumer, f"{H100}=1 --for 7d", "echo $QUORATE_HOLD; exec cat") as it:
         hold = line(it.stdout)
         eventually(is_renewed_for, pool, 480)
-        run(pool, "quota set acme h100 --patch --max-ttl 3m")
+        run(pool, "quota set acme h100 --max-ttl 3m")
         # A new run time brings the next renewal forward.
         run(consumer, f"hold extend {hold} --for 6d")
         eventually(is_renewed_for, pool, 180)
@@ -176,7 +176,7 @@ def test_a_firm_job_with_a_run_time_is_renewed_for_as_long_as_is_allowed(pool: N
 @pytest.mark.parametrize(
     ("commands", "seconds"),
     [
-        (["quota set acme h100 --patch --max-ttl 2m"], 120),
+        (["quota set acme h100 --max-ttl 2m"], 120),
         (["price set h100 60 --per hour", "quota set acme cost_usd unlimited --rate 5/1h"], 60),
     ],
 )
@@ -192,7 +192,7 @@ def test_the_long_ttl_costs_a_job_no_alternative(pool: Nodes, commands: list[str
 
 
 def test_a_run_time_bounds_renewals_and_can_be_extended(pool: Nodes, consumer: Nodes) -> None:
-    run(pool, "quota set acme h100 --patch --max-run 4h")
+    run(pool, "quota set acme h100 --max-run 4h")
     hold = reserve(consumer, f"{H100}=1 --for 1h --ttl 10m --key k")
     end = get(consumer, hold)["ends_at_ms"]
     assert "run time ends" in run(pool, f"hold extend {hold} --for 2h --preview")
@@ -298,7 +298,7 @@ def test_a_manager_prioritizes_a_waiter_whose_start_is_explained(pool: Nodes, co
 
 def test_a_manager_reclaims_after_a_cut(pool: Nodes, consumer: Nodes, manager: Nodes) -> None:
     hold = reserve(consumer, f"{H100}=8 --preemptible")
-    run(manager, "quota set acme/ml h100 6 --patch")
+    run(manager, "quota set acme/ml h100 6")
     assert "quotas" in run(consumer, "queue reclaim acme/ml h100", None)
     assert "a limit was cut" in run(manager, "queue reclaim acme/ml h100 --preview")
     assert events(pool, "preempted") == 0
@@ -312,7 +312,7 @@ def test_flags_plans_tables_and_templates_set_max_run_and_half_life(pool: Nodes,
         policy = manager.json("quota", "get", "acme/ml", "h100")["quota"]["policy"]
         return [policy.get("max_run_ms"), policy.get("half_life_ms")]
 
-    patch = "quota set acme/ml h100 --patch"
+    patch = "quota set acme/ml h100"
     run(manager, f"{patch} --max-run 4s --half-life 2s")
     shown = re.findall(r"(?m)^(?:max-run|half-life|average borrowed) +(.*)", run(manager, "quota get acme/ml h100"))
     assert shown == ["4 s", "2 s", "0"]

@@ -246,9 +246,9 @@ scenario("an edit of labels names only its differences", {}, async (page, node) 
   await node.shell("quorate scope create acme --label same=1 --label tier=free --label gone=1");
   await page.goto("/#/tree?scope=acme");
   await button(page, "Labels").click();
-  await node.shell("quorate scope update acme --patch --label theirs=1");
+  await node.shell("quorate scope update acme --label theirs=1");
   await field(page.getByRole("dialog"), "Labels").fill("same=1\ntier=pro");
-  await sees(card(page, "Equivalent command"), "scope update acme --patch --label tier=pro --label gone-");
+  await sees(card(page, "Equivalent command"), "scope update acme --label tier=pro --label gone-");
   await confirm(page, "Save");
   const labels = async () => (await node.call<{ scope: Scope }>("GET", "/scopes/acme")).scope.labels;
   assert.deepEqual(await labels(), { same: "1", theirs: "1", tier: "pro" });

@@ -1,4 +1,4 @@
-import { button, card, gone, sees } from "./support/browser.ts";
+import { button, card, field, gone, sees } from "./support/browser.ts";
 import { Console } from "./support/console.ts";
 import { quotaPage } from "./support/ledger.ts";
 import { scenario } from "./support/scenario.ts";
@@ -40,5 +40,24 @@ scenario("label caps and a markup are shown and edited", { expected: /status of 
     await sees(card(page, "Prices"), /reported cost \+ 10%\s*llm/);
     await admin.change(button(card(page, "Prices"), "Change"), { Markup: "0%" }, "reported cost: 0% in llm");
     await sees(card(page, "Prices"), "reported cost + 0%");
+  }),
+);
+
+scenario("an edit of one cap leaves the others to the tier", { expected: /status of 401/ }, (page, node) =>
+  Console.use(page, node, async (admin) => {
+    const putTier = (caps: string) =>
+      admin.run(`echo '{name: tier, quotas: [{resource: cost_usd, policy: {limit: 900, caps: [${caps}]}}]}' |
+        quorate template put -f -`);
+    await putTier("20/day, 100/week");
+    await admin.run("quorate scope create llm; quorate scope update llm --default-template tier");
+    await admin.run("quorate scope create llm/ada");
+    await page.goto(quotaPage("llm/ada", "cost_usd"));
+    await button(page, "Edit policy").click();
+    const dialog = page.getByRole("dialog");
+    await sees(dialog, "becomes an exception");
+    await field(dialog, "Caps").fill("40/day 100/week");
+    await admin.confirm("$40.00/day");
+    await putTier("60/day, 300/week");
+    await sees(card(page, "Policy"), "$40.00/day", "$300.00/week");
   }),
 );

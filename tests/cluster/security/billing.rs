@@ -316,11 +316,12 @@ async fn the_request_that_creates_a_scope_is_told_of_its_clamp() {
     let (cluster, admin, _) = priced(1).await;
     let consumer = admin.key(&cluster, "consumer", "acme").await;
     admin.json("quota set acme vcpus 1").await;
+    admin.json("scope update acme --child-policy sum-within-parent").await;
     admin.json("scope update acme --default-template free --auto-create 5").await;
     consumer.sees("reserve acme/new:vcpus=1", &["note: acme/new vcpus was clamped to 1"]).await;
     let batch = json!({"atomic": true, "commands": [{"create_scope": {"path": "acme/next"}}]});
     let done = admin.http.post("/api/v1/batch", batch).await.expect(200);
-    assert!(text(&done["results"][0]["scope"]["notes"][0]).starts_with("acme/next vcpus was clamped to 1"));
+    assert!(text(&done["results"][0]["scope"]["notes"][0]).starts_with("acme/next vcpus was clamped to 0"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -352,7 +353,8 @@ async fn a_reported_cost_is_charged_with_a_markup_that_tenants_do_not_see() {
         );
     }
     admin.json("price markup inherit --scope acme").await;
-    gateway.fails("consume acme/ada:api_calls=1 --cost 1", 4, "requires a price").await;
+    assert_eq!(gateway.json("consume acme/ada:api_calls=1 --cost 1").await["charged"], "1");
+    gateway.fails("consume acme/ada:api_calls=1", 4, "requires a price").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -378,7 +380,7 @@ async fn label_caps_are_named_in_denials_and_stay_until_they_are_cleared() {
     assert_eq!(count().await, 3);
     admin.http.send("PUT", QUOTA, json!({"limit": 30, "label_caps": []})).await.expect(200);
     assert_eq!(count().await, 0);
-    for clearing in ["--patch --cap none", "10 --cap none", "--patch --cap none --cap 9/day"] {
+    for clearing in ["--cap none", "10 --cap none", "--cap none --cap 9/day"] {
         admin.json(set).await;
         admin.json(&format!("quota set acme/ada cost_usd {clearing}")).await;
         assert_eq!(count().await, 0);

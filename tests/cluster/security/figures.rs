@@ -104,7 +104,7 @@ async fn obtainable_is_what_a_reservation_gets_and_hidden_limits_never_change_it
         ("reserve org/team:memory_gb=8", 12, 12),
         ("reserve org:memory_gb=27", 5, 12),
         ("quota set org memory_gb 40 --burst 42 --max-burst 1h", 7, 12),
-        ("quota set org memory_gb 40 --enforcement warn", 12, 12),
+        ("quota set org memory_gb 40 --replace --enforcement warn", 12, 12),
         ("quota lock org memory_gb --reason audit", 0, 12),
     ] {
         admin.run(change).await;

@@ -261,6 +261,6 @@ async fn an_overview_advises_on_the_latest_denial_while_it_would_be_repeated() {
     assert_has(&site.quota(&ada, "cost_usd").await, ask("7", "model=large"));
     site.fails(&ada, "consume org/ada:cost_usd=18 --label model=small", 3, &[]).await;
     assert_has(&site.quota(&ada, "cost_usd").await, ask("23", ""));
-    site.administer("quota set org/ada cost_usd --patch --cap 30/month").await;
+    site.administer("quota set org/ada cost_usd --cap 30/month").await;
     assert!(text(&site.quota(&ada, "cost_usd").await["advice"]).starts_with("You can take up to 25"));
 }

@@ -1,7 +1,7 @@
 // Each change as a request, and as the command line that does the same.
 import { type Target, withWindow } from "../lib/increase";
 import { type Labels, labelPairs } from "../lib/labels";
-import { flagsOf, type PolicyPatch } from "../lib/policy-form";
+import { capChanges, flagsOf, type PolicyPatch } from "../lib/policy-form";
 import type { Invocation } from "../lib/shell";
 import type { Change } from "./http";
 import type { Named, Plan, Quota, QuotaName, RoleGrant, Template } from "./types";
@@ -47,7 +47,7 @@ export function patchLabels(path: string, before: Labels, after: Labels): Change
   const labels = Object.fromEntries(Object.entries(after).filter(([key, value]) => before[key] !== value));
   const remove_labels = Object.keys(before).filter((key) => !Object.hasOwn(after, key));
   const label = [...labelPairs(labels), ...remove_labels.map((key) => `${key}-`)];
-  const cli = { verb: "scope update", args: [path], flags: { patch: true, label } };
+  const cli = { verb: "scope update", args: [path], flags: { label } };
   return label.length > 0 ? patch(scopePath(path), { patch: true, labels, remove_labels }, cli) : undefined;
 }
 
@@ -73,8 +73,13 @@ const setQuota = (quota: QuotaName & Partial<Quota>, fields: PolicyPatch, more: 
 export const createQuota = (quota: QuotaName, policy: PolicyPatch) =>
   put(quotaPath(quota), { policy, if_version: 0 }, setQuota(quota, policy, { "if-version": 0 }));
 
-export const updateQuota = (quota: Quota, fields: PolicyPatch) =>
-  against(quota, patch(`/quotas/${quota.id}`, fields, setQuota(quota, fields, { patch: true })));
+/** On an assigned quota it names single caps, so that the others keep following the template. */
+export function updateQuota(quota: Quota, fields: PolicyPatch, isAssigned = false): Change {
+  const changes = capChanges(fields, quota);
+  const singly = { caps: undefined, label_caps: undefined, cap_changes: changes };
+  const body = isAssigned && changes.length > 0 ? { ...fields, ...singly } : fields;
+  return against(quota, patch(`/quotas/${quota.id}`, body, setQuota(quota, fields, {})));
+}
 
 export const deleteQuota = (quota: Quota) =>
   against(quota, remove(quotaPath(quota), onQuota("quota delete", quota, {})));

@@ -93,11 +93,20 @@ export function patchOf(texts: PolicyTexts, before = textsOf()): PolicyPatch {
   return patch;
 }
 
+/** The caps that a patch's lists add or change, and those that they drop, as in "none/day". */
+export function capChanges(patch: PolicyPatch, before: Partial<Policy>): string[] {
+  const nameOf = (cap: string) => cap.slice(cap.indexOf("/") + 1);
+  return (["caps", "label_caps"] as const).flatMap((list) => {
+    const value = patch[list];
+    if (value === undefined) return [];
+    const [old, wanted] = [before[list] ?? [], Array.isArray(value) ? value : []];
+    const dropped = old.map(nameOf).filter((name) => !wanted.map(nameOf).includes(name));
+    return [...wanted.filter((cap) => !old.includes(cap)), ...dropped.map((name) => `none/${name}`)];
+  });
+}
+
 /** The same as flags of `quorate quota set`, which takes the limit as an argument. */
-export function flagsOf(
-  { caps, label_caps, ...patch }: PolicyPatch,
-  before: Partial<Policy>,
-): Record<string, string | string[]> {
+export function flagsOf(patch: PolicyPatch, before: Partial<Policy>): Record<string, string | string[]> {
   const flags: Record<string, string | string[]> = {};
   for (const [name, value] of Object.entries(patch)) {
     const flag = name.replaceAll("_", "-");
@@ -115,11 +124,9 @@ export function flagsOf(
         "autoscale-shadow": String(value.shadow),
       });
   }
-  // `--cap none` clears both kinds, so those that stay are repeated.
-  const clears = caps === null || label_caps === null;
-  const listed = (value: typeof caps, kept: string[] = []) =>
-    Array.isArray(value) ? value : clears && value === undefined ? kept : [];
-  flags.cap = [...(clears ? ["none"] : []), ...listed(caps, before.caps), ...listed(label_caps, before.label_caps)];
+  flags.cap = capChanges(patch, before);
+  delete flags.caps;
+  delete flags["label-caps"];
   delete flags.limit;
   return flags;
 }

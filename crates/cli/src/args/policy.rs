@@ -53,7 +53,7 @@ pub(crate) struct PolicyArgs {
     /// Approve requests for more quota at once, up to this limit; or 'none'
     #[arg(long, value_name = "AMOUNT", value_parser = values::amount_or_none)]
     auto_approve: Option<String>,
-    /// The longest raise that --auto-approve gives, such as 7d [default: no bound]
+    /// The longest raise that --auto-approve gives, such as 7d; or 'none' for no bound
     #[arg(long, value_name = "DURATION", value_parser = values::span_or_none, requires = "auto_approve")]
     auto_approve_for: Option<u64>,
     #[command(flatten)]
@@ -106,14 +106,20 @@ impl From<OnReduce> for v1::OnReduce {
 }
 
 impl PolicyArgs {
+    /// Whether auto-approval gets an amount, and nothing is said of its duration.
+    pub(crate) fn omits_approval_duration(&self) -> bool {
+        self.auto_approve.as_ref().is_some_and(|up_to| !up_to.is_empty()) && self.auto_approve_for.is_none()
+    }
+
     /// The policy that was said, and the names of those of its fields that were.
     pub(crate) fn policy(self, limit: Option<v1::Limit>) -> (v1::Policy, Vec<String>) {
         let said = [
             ("limit", limit.is_some()),
             ("soft", self.soft.is_some()),
-            ("grace_ms", self.grace.is_some()),
+            // A timer goes with its threshold.
+            ("grace_ms", self.grace.is_some() || self.soft.as_deref() == Some("")),
             ("burst", self.burst.is_some()),
-            ("max_burst_ms", self.max_burst.is_some()),
+            ("max_burst_ms", self.max_burst.is_some() || self.burst.as_deref() == Some("")),
             ("overcommit", self.overcommit.is_some()),
             ("enforcement", self.enforcement.is_some()),
             ("on_reduce", self.on_reduce.is_some()),
@@ -176,10 +182,20 @@ pub(crate) mod tests {
     fn what_is_not_said_is_not_in_the_mask() {
         assert_eq!(said(""), (v1::Policy::default(), vec![]));
         let (policy, fields) = said("--soft none --enforcement warn --max-ttl 1h --allow-transfer");
-        assert_eq!(fields, ["soft", "enforcement", "max_ttl_ms", "allow_transfer"]);
+        assert_eq!(fields, ["soft", "grace_ms", "enforcement", "max_ttl_ms", "allow_transfer"]);
         assert_eq!((policy.soft.as_str(), policy.max_ttl_ms, policy.allow_transfer), ("", 3_600_000, true));
         assert_eq!(policy.enforcement(), v1::Enforcement::Warn);
         assert!(!said("--allow-transfer=false").0.allow_transfer);
+    }
+
+    #[test]
+    fn a_cap_is_changed_alone_unless_none_clears_all() {
+        let (policy, fields) = said("--cap 40/day --cap none/month,model=large");
+        assert_eq!(fields, ["cap_changes"]);
+        assert_eq!(policy.cap_changes, ["40/day", "none/month,model=large"]);
+        let (policy, fields) = said("--cap none --cap 40/day");
+        assert_eq!(fields, ["caps", "label_caps"]);
+        assert_eq!((policy.caps, policy.cap_changes), (vec!["40/day".to_owned()], vec![]));
     }
 
     #[test]
@@ -192,8 +208,8 @@ pub(crate) mod tests {
         fields.insert(0, "limit".to_owned());
         let descriptor = crate::render::output::descriptor::<v1::Policy>().expect("described");
         let mut names: Vec<_> = descriptor.fields().map(|field| field.name().to_owned()).collect();
-        // `tz` covers the first, and `AutoscaleArgs` the second.
-        names.retain(|name| name != "tz_rule" && name != "autoscale");
+        // `tz` covers the first, `AutoscaleArgs` the second, and `--cap none` replaces whole lists.
+        names.retain(|name| !["tz_rule", "autoscale", "cap_changes"].contains(&name.as_str()));
         names.sort();
         fields.sort();
         assert_eq!(fields, names);

@@ -30,7 +30,7 @@ pub(crate) struct TimeArgs {
     #[arg(default_missing_value = "true", value_parser = BoolishValueParser::new())]
     carry_overage: Option<bool>,
     /// A further window on a budget, such as 20/day; on one label, 5/month,model=gpt-4o; or on each of its values,
-    /// '2/day,session=*'. With --patch they replace only the caps of their kind; 'none' clears both kinds
+    /// '2/day,session=*'. The other caps stay: 'none/day' removes one, and 'none' all of them
     #[arg(long = "cap", value_name = "AMOUNT/WINDOW")]
     caps: Vec<String>,
     /// A token bucket that refills by so much, such as 100/1s; or 'none'
@@ -54,9 +54,9 @@ fn text_or_none(text: &str) -> Result<String, Infallible> {
 }
 
 impl TimeArgs {
-    /// Other caps beside `none` are the only ones afterwards.
-    pub(crate) fn clears_caps(&self) -> bool {
-        self.caps.iter().any(|cap| cap.eq_ignore_ascii_case("none"))
+    /// Whether `--period none` would also clear a time zone that the caps may need.
+    pub(crate) fn implies_no_zone(&self) -> bool {
+        self.period.as_deref() == Some("") && self.tz.is_none()
     }
 
     /// A policy with these fields alone. Adds the names of those that were said to `fields`.
@@ -64,7 +64,11 @@ impl TimeArgs {
         // What depends on a period or a rate goes with it.
         let no_period = self.period.as_deref() == Some("");
         let no_rate = self.rate.as_deref() == Some("");
-        let (label_caps, caps): (Vec<_>, Vec<_>) = self.caps.into_iter().partition(|cap| cap.contains('='));
+        // Caps beside `none` are the only ones afterwards.
+        let (none, caps): (Vec<_>, Vec<_>) =
+            self.caps.into_iter().partition(|cap| cap.eq_ignore_ascii_case("none"));
+        let (lists, cap_changes) = if none.is_empty() { (Vec::new(), caps) } else { (caps, Vec::new()) };
+        let (label_caps, caps) = lists.into_iter().partition(|cap| cap.contains('='));
         let said = [
             ("period", self.period.is_some()),
             ("anchor", no_period || self.anchor.is_some()),
@@ -74,8 +78,9 @@ impl TimeArgs {
             ("rate", self.rate.is_some()),
             ("rate_burst", no_rate || self.rate_burst.is_some()),
             ("count_denials", self.count_denials.is_some()),
-            ("caps", !caps.is_empty()),
-            ("label_caps", !label_caps.is_empty()),
+            ("caps", !none.is_empty()),
+            ("label_caps", !none.is_empty()),
+            ("cap_changes", !cap_changes.is_empty()),
             // The ledger clears it with the rate.
             ("rate_refund", self.rate_refund.is_some()),
         ];
@@ -89,7 +94,8 @@ impl TimeArgs {
             rate: self.rate.unwrap_or_default(),
             rate_burst: self.rate_burst.unwrap_or_default(),
             count_denials: self.count_denials.unwrap_or_default(),
-            caps: caps.into_iter().filter(|cap| !cap.eq_ignore_ascii_case("none")).collect(),
+            caps,
+            cap_changes,
             label_caps,
             rate_refund: self.rate_refund.unwrap_or_default(),
             ..Default::default()

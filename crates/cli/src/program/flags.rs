@@ -24,6 +24,7 @@ const ALIASES: &[(&str, &[&str])] = &[
     ("to", &["until"]),
     ("hold_id", &["hold"]),
     ("key", &["idempotency_key"]),
+    ("cap_changes", &["caps"]),
     ("schedule_id", &["id"]),
     ("through_revision", &["through"]),
     ("from_revision", &["from"]),

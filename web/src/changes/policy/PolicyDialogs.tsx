@@ -52,12 +52,13 @@ export function PolicyDialog({ quota }: { quota: Quota }) {
   const kind = useResources().find(quota.resource)?.kind;
   const rules = useQuery(quota.scope, (signal) => assignment(quota.scope, signal), { everyMs: 60_000 }).data;
   const source = rules?.quotas.find(({ resource }) => resource === quota.resource)?.source;
+  const isAssigned = source !== undefined && source !== "manual";
   return (
     <ChangeDialog<Quota>
       title="Edit policy"
       confirm="Apply"
       done="The quota was changed."
-      change={Object.keys(patch).length > 0 && form.has("limit") ? updateQuota(base, patch) : undefined}
+      change={Object.keys(patch).length > 0 && form.has("limit") ? updateQuota(base, patch, isAssigned) : undefined}
       hint="Enter a new value to see what it would do."
       onStale={onStale}
       preview={(after) => <Comparison before={base} after={after} />}
@@ -67,7 +68,7 @@ export function PolicyDialog({ quota }: { quota: Quota }) {
         {quota.unit && `, in ${quota.unit}`}
       </p>
       {notice}
-      {rules?.template && source && source !== "manual" && (
+      {rules?.template && isAssigned && (
         <Notice tone="warning">
           A rule gives this quota the template {rules.template}.{" "}
           {!("limit" in patch || "autoscale" in patch)

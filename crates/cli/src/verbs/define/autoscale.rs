@@ -1,17 +1,13 @@
 //! The flags of autoscaling.
-//!
-//! A mask names `autoscale` as a whole, so a patch of some of its settings is completed from the present quota.
 
 use clap::Args;
 use clap::builder::BoolishValueParser;
 use quorate_base::values::quantity::{Quantity, Target};
 use quorate_client::v1::limit::Limit;
-use quorate_client::v1::rejection::Reason;
-use quorate_client::{Client, ClientError, Read, v1};
+use quorate_client::{Client, v1};
 use rust_decimal::Decimal;
 
 use crate::args::{times, values};
-use crate::call::context::Context;
 use crate::call::failure::Failure;
 use crate::plan::document;
 
@@ -69,7 +65,7 @@ impl AutoscaleArgs {
     }
 
     /// The settings that the flags make of the present ones.
-    fn over(&self, present: Option<v1::Autoscale>) -> Result<Option<v1::Autoscale>, Failure> {
+    pub(super) fn over(&self, present: Option<v1::Autoscale>) -> Result<Option<v1::Autoscale>, Failure> {
         let has_settings = Self { autoscale: None, ..self.clone() }.is_given();
         let base = match (self.autoscale.clone(), present) {
             (Some(Bounds::Range(min, max)), present) => {
@@ -95,67 +91,29 @@ impl AutoscaleArgs {
         }))
     }
 
-    /// Sends `message` with what these flags say.
-    pub(crate) async fn set_quota(
-        &self,
-        context: &Context<'_>,
-        mut message: v1::SetQuotaRequest,
-    ) -> Result<v1::QuotaChangeResponse, Failure> {
-        if message.update_mask.is_none() || !self.is_given() || self.autoscale == Some(Bounds::Off) {
-            message.policy.get_or_insert_default().autoscale = self.over(None)?.map(Box::new);
-            return Ok(context.send(message, Client::set_quota).await?);
-        }
-        if context.key.is_some() {
-            let problem = "--key: a patch of autoscaling depends on the present quota, so a repeat would be another \
-                           command: give LIMIT and the whole policy, or repeat with --request-id";
-            return Err(Failure::Usage(problem.to_owned()));
-        }
-        let patch = self.complete(&context.client, message.clone()).await?;
-        let result = context.send(patch, Client::set_quota).await;
-        let Some(Reason::RequestIdReused(first)) = result.as_ref().err().and_then(reason_of) else {
-            return Ok(result?);
-        };
-        // A repeat is the same command only if it is made of the quota that the first attempt saw.
-        let before = context.client.reading(Read::AtRevision(first.first_revision.saturating_sub(1)));
-        let patch = self.complete(&before, message).await?;
-        Ok(context.send(patch, Client::set_quota).await?)
+    /// Whether a patch needs the present settings, since a mask names `autoscale` as a whole.
+    pub(super) fn needs_present(&self) -> bool {
+        self.is_given() && self.autoscale != Some(Bounds::Off)
     }
 
-    async fn complete(
+    /// The limit that new bounds give a quota, unless its own lies within them.
+    pub(super) async fn moved_limit(
         &self,
         client: &Client,
-        mut message: v1::SetQuotaRequest,
-    ) -> Result<v1::SetQuotaRequest, Failure> {
-        let quota = match client.get_quota(&message.scope, &message.resource).await {
-            Err(error) if matches!(reason_of(&error), Some(Reason::UnknownQuotas(_))) => v1::Quota::default(),
-            answer => answer?.quota.unwrap_or_default(),
+        quota: Option<&v1::Quota>,
+    ) -> Result<Option<v1::Limit>, Failure> {
+        let Some(Bounds::Range(min, max)) = &self.autoscale else { return Ok(None) };
+        let v1::Quota { resource: name, lasting_limit, policy, .. } = quota.cloned().unwrap_or_default();
+        let bound = match lasting_limit.map(Limit::Amount).or_else(|| policy?.limit?.limit) {
+            Some(Limit::Amount(limit)) => {
+                let resources = document::resources(client).await?;
+                let resource = resources.iter().find(|resource| resource.name == name);
+                resource.and_then(|resource| passed_bound(resource, &limit, min, max))
+            }
+            Some(Limit::Unlimited(_)) => Some(max.as_str()),
+            Some(Limit::Inherit(_)) | None => Some(min.as_str()),
         };
-        // A concurrent change is a conflict, and is not overwritten.
-        message.if_version = message.if_version.or(Some(quota.version));
-        let (present, policy) = (quota.policy.unwrap_or_default(), message.policy.get_or_insert_default());
-        policy.autoscale = self.over(present.autoscale.map(|present| *present))?.map(Box::new);
-        if let (None, Some(Bounds::Range(min, max))) = (&policy.limit, &self.autoscale) {
-            let bound = match quota.lasting_limit.map(Limit::Amount).or(present.limit.and_then(|it| it.limit))
-            {
-                Some(Limit::Amount(limit)) => {
-                    let resources = document::resources(client).await?;
-                    let resource = resources.iter().find(|resource| resource.name == quota.resource);
-                    resource.and_then(|resource| passed_bound(resource, &limit, min, max))
-                }
-                Some(Limit::Unlimited(_)) => Some(max.as_str()),
-                Some(Limit::Inherit(_)) | None => Some(min.as_str()),
-            };
-            policy.limit = bound.map(|bound| v1::Limit { limit: Some(Limit::Amount(bound.to_owned())) });
-            message.update_mask.get_or_insert_default().paths.extend(bound.map(|_| "limit".to_owned()));
-        }
-        Ok(message)
-    }
-}
-
-fn reason_of(error: &ClientError) -> Option<&Reason> {
-    match error {
-        ClientError::Rejected { rejection, .. } => rejection.as_ref()?.reason.as_ref(),
-        _ => None,
+        Ok(bound.map(|bound| v1::Limit { limit: Some(Limit::Amount(bound.to_owned())) }))
     }
 }
 

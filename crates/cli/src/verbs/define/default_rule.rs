@@ -10,16 +10,19 @@ use tonic::{Code, Status};
 use super::rule::DEFAULT_CAP;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
+use crate::call::lookup;
+use crate::call::pages::Extent;
 use crate::call::preview::{Preview, Told, was_unchanged};
 
 const NAME: &str = "default";
 
 #[derive(Debug, Args)]
 pub(crate) struct DefaultRuleArgs {
-    /// Give every child this template: makes or replaces the rule 'default' of this scope
+    /// Give every child this template: creates or changes the rule 'default' of this scope
     #[arg(long = "default-template", value_name = "NAME")]
     template: Option<String>,
-    /// With --default-template: let a first reserve or spend make the child, up to CAP children; 1000 without a number
+    /// With --default-template: let a first reserve or spend make the child, up to CAP children; 1000 without a number,
+    /// and 0 for never [default: it stays]
     #[arg(long, value_name = "CAP", num_args = 0..=1, default_missing_value = DEFAULT_CAP)]
     #[arg(requires = "template")]
     auto_create: Option<u32>,
@@ -70,13 +73,13 @@ impl DefaultRuleArgs {
         update: Option<v1::UpdateScopeRequest>,
         validate_only: bool,
     ) -> Result<v1::ChangeResponse, ClientError> {
-        let auto_create = self.auto_create.unwrap_or_default();
-        let put = self.template.map(|template| {
-            let (scope, name, pattern) = (scope.clone(), NAME.to_owned(), "*".to_owned());
-            let rule =
-                v1::AssignmentRule { scope, name, template, pattern, auto_create, ..Default::default() };
-            v1::PutRuleRequest { rule: Some(rule), ..Default::default() }
-        });
+        let mut put = None;
+        if let Some(template) = self.template {
+            let mut rule = present_rule(&context.client, &scope).await?;
+            (rule.scope, rule.name, rule.template) = (scope.clone(), NAME.to_owned(), template);
+            rule.auto_create = self.auto_create.unwrap_or(rule.auto_create);
+            put = Some(v1::PutRuleRequest { rule: Some(rule), ..Default::default() });
+        }
         let delete = v1::DeleteRuleRequest { scope, name: NAME.to_owned(), ..Default::default() };
         match (update, put) {
             (None, Some(put)) => {
@@ -94,6 +97,16 @@ impl DefaultRuleArgs {
             }
         }
     }
+}
+
+/// The default rule of a scope, or the start of a new one.
+async fn present_rule(client: &Client, scope: &str) -> Result<v1::AssignmentRule, ClientError> {
+    let rules = lookup::rules(client, scope, Extent::ALL).await?.rules;
+    // The node normalises the path. Within its subtree, the depth tells it from the others.
+    let depth = |path: &str| path.trim_end_matches('/').matches('/').count();
+    let mut rules = rules.into_iter().filter_map(|status| status.rule);
+    let present = rules.find(|rule| rule.name == NAME && depth(&rule.scope) == depth(scope));
+    Ok(present.unwrap_or_else(|| v1::AssignmentRule { pattern: "*".to_owned(), ..Default::default() }))
 }
 
 /// An atomic batch as one command: it fails as the part that failed.

@@ -7,6 +7,7 @@ use quorate_client::{Client, v1};
 use quorate_ledger::tree::PolicyField;
 
 use super::autoscale::AutoscaleArgs;
+use super::quota_patch::{QuotaPatch, list_caps};
 use super::quota_view;
 use super::quota_view::{GetQuotaArgs, ListQuotasArgs};
 use crate::args::names::QuotaName;
@@ -21,7 +22,7 @@ use crate::render::policy::limit_text;
 
 #[derive(Debug, Subcommand)]
 pub enum QuotaCommand {
-    /// Create a quota, or change its policy; during a loan this sets the limit that holds now
+    /// Create a quota, or change the given settings of its policy; during a loan this sets the limit that holds now
     Set(Box<SetArgs>),
     /// Raise or lower a limit by an amount
     Adjust(AdjustArgs),
@@ -56,26 +57,29 @@ pub(crate) struct Guard {
 }
 
 const SET_HELP: &str = "\
-Without --patch the policy is replaced: what is not said is not kept. An amount is in the unit
-of the resource or has its own (3Gi, 750m); a duration is like 90s or 1h30m.
+Only the given settings change, and 'none' clears one. An amount is in the unit of the resource or
+has its own (3Gi, 750m); a duration is like 90s or 1h30m.
 
-Flags of autoscaling without LIMIT imply --patch. A limit outside the new bounds then moves to the nearer
-one, and a new quota starts at MIN.";
+Without LIMIT, a new quota inherits its limit. With --autoscale it starts at MIN, and an existing
+limit outside the new bounds moves to the nearer one.";
 
 #[derive(Debug, Args)]
 #[command(after_help = SET_HELP)]
 pub struct SetArgs {
     #[command(flatten)]
     quota: QuotaName,
-    /// An amount, 'unlimited', or 'inherit' for no ceiling of its own; may be left out with --patch or --autoscale
-    #[arg(value_parser = values::limit, required_unless_present_any = ["patch", "policy_time", "policy_sharing", "policy_autoscale"])]
+    /// An amount, 'unlimited', or 'inherit' for no ceiling of its own [default: it stays]
+    #[arg(value_parser = values::limit)]
     limit: Option<v1::Limit>,
     #[command(flatten)]
     policy: PolicyArgs,
     #[command(flatten)]
     autoscale: AutoscaleArgs,
-    /// Change only what is said here
-    #[arg(long)]
+    /// Replace the whole policy: each setting that is not given gets its default
+    #[arg(long, requires = "limit")]
+    replace: bool,
+    /// Change only the given settings, which is the default
+    #[arg(long, conflicts_with = "replace")]
     patch: bool,
     /// When it takes effect: 2026-11-21T12:00:00Z, 2026-11-21, or from now like +2h [default: at once]
     #[arg(long, value_name = "TIME")]
@@ -218,45 +222,57 @@ impl QuotaCommand {
 
 impl SetArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { quota: QuotaName { scope, resource }, limit, policy, autoscale, patch, at, force, guard } =
-            self;
-        let patch = patch || (limit.is_none() && autoscale.is_given());
-        if limit.is_none() && !patch {
-            return Err(Failure::Usage(format!(
-                "LIMIT is missing: write `quota set {scope} {resource} unlimited …` for no limit, or add --patch to keep the rest of an existing quota"
-            )));
+        let Self {
+            quota: QuotaName { scope, resource },
+            limit,
+            policy,
+            autoscale,
+            replace,
+            patch: _,
+            at,
+            force,
+            guard,
+        } = self;
+        let (keeps_approval_duration, keeps_zone_of_caps) =
+            (policy.omits_approval_duration(), policy.time.implies_no_zone());
+        let (mut policy, mut paths) = policy.policy(limit);
+        paths.extend(autoscale.is_given().then(|| "autoscale".to_owned()));
+        if paths.is_empty() {
+            return Err(Failure::Usage(
+                "nothing is to be changed: give LIMIT or an option, such as --soft".into(),
+            ));
         }
-        let clears_caps = policy.time.clears_caps();
-        let (policy, mut fields) = policy.policy(limit);
-        fields.extend(autoscale.is_given().then(|| "autoscale".to_owned()));
-        if patch && fields.is_empty() {
-            return Err(Failure::Usage("--patch changes what is said, and nothing is: add an option".into()));
+        let mut done = match &policy.limit {
+            Some(limit) => format!("set: {scope} {resource} to {}", limit_text(Some(limit))),
+            None => {
+                format!("changed: {scope} {resource} in {}", paths.join(", ").replace("cap_changes", "caps"))
+            }
+        };
+        if replace {
+            // Without a mask the label caps would stay.
+            paths = PolicyField::named().map(|(_, name)| name.to_owned()).collect();
+            list_caps(&mut policy);
+            policy.autoscale = autoscale.over(None)?.map(Box::new);
         }
         let effective_at_ms = context.log_time_of(at).await?;
-        let what = if patch { fields.join(", ") } else { limit_text(policy.limit.as_ref()) };
-        let mut done = match patch {
-            true => format!("changed: {scope} {resource} in {what}"),
-            false => format!("set: {scope} {resource} to {what}"),
-        };
-        let mut mask = patch.then_some(fields);
-        // Only a mask clears label caps.
-        if clears_caps {
-            let whole = || PolicyField::named().map(|(_, name)| name.to_owned()).collect();
-            mask.get_or_insert_with(whole).push("label_caps".to_owned());
-        }
         let message = v1::SetQuotaRequest {
             force,
             scope,
             resource,
             policy: Some(policy),
-            update_mask: mask.map(|paths| quorate_proto::FieldMask { paths }),
+            update_mask: Some(quorate_proto::FieldMask { paths }),
             effective_at_ms,
             effective_from_now_ms: context.distance_of(at),
             if_version: guard.if_version,
             validate_only: guard.preview.is_wanted(),
             ..Default::default()
         };
-        let response = Box::pin(autoscale.set_quota(context, message)).await?;
+        let response = if replace {
+            context.send(message, Client::set_quota).await?
+        } else {
+            let patch = QuotaPatch { message, autoscale, keeps_approval_duration, keeps_zone_of_caps };
+            Box::pin(patch.send(context)).await?
+        };
         if at.is_some() {
             done = format!("{done} from {}", context.time_text(at, effective_at_ms, response.replayed));
         }

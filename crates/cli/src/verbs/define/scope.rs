@@ -82,11 +82,14 @@ pub struct CreateScopeArgs {
 pub struct UpdateScopeArgs {
     /// Such as acme/ml
     path: String,
-    /// All its labels from now on; may be given several times. With --patch, KEY- takes one away
+    /// Set a label, or remove one with KEY-; may be given several times. The other labels stay
     #[arg(long = "label", value_name = "KEY=VALUE", value_parser = label_change)]
     labels: Vec<(String, Option<String>)>,
-    /// Keep the labels that --label does not name
+    /// Remove the labels that --label does not name
     #[arg(long, requires = "labels")]
+    replace: bool,
+    /// Keep the labels that --label does not name, which is the default
+    #[arg(long, conflicts_with = "replace")]
     patch: bool,
     /// Take all its labels away
     #[arg(long, conflicts_with = "labels")]
@@ -235,7 +238,7 @@ fn label_change(text: &str) -> Result<(String, Option<String>), String> {
 
 impl UpdateScopeArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { path, labels, patch, no_labels, default_rule, tree, preview } = self;
+        let Self { path, labels, replace, patch: _, no_labels, default_rule, tree, preview } = self;
         let changes_scope =
             !labels.is_empty() || no_labels || !tree.schema.is_empty() || tree.child_policy.is_some();
         if !changes_scope && !default_rule.is_given() {
@@ -246,9 +249,12 @@ impl UpdateScopeArgs {
         let done = format!("updated: scope {path}");
         let remove_labels: Vec<_> =
             labels.iter().filter(|it| it.1.is_none()).map(|it| it.0.clone()).collect();
-        if let Some(key) = remove_labels.first().filter(|_| !patch) {
-            return Err(Failure::Usage(format!("--label {key}- takes a label away, which needs --patch")));
+        if replace && let Some(key) = remove_labels.first() {
+            return Err(Failure::Usage(format!(
+                "--replace removes every label that is not set, so leave out --label {key}-"
+            )));
         }
+        let patch = !replace && !labels.is_empty();
         let labels: Vec<_> = labels.into_iter().filter_map(|(key, value)| Some((key, value?))).collect();
         let labels = match labels.is_empty() && !no_labels {
             true => None,
