@@ -165,7 +165,8 @@ def test_concurrent_reconciles_repair_each_key_once(acme: Nodes) -> None:
 def test_only_the_holds_of_the_caller_and_of_named_principals_are_repaired(acme: Nodes) -> None:
     allocate(acme, older=1)
     acme.env["QUORATE_TOKEN"] = acme.json("auth", "init")["token"]
-    tokens = {name: acme.json("auth", "key", "create", name, "--role", "admin")["token"] for name in ("vms", "pods")}
+    grant = "--role", "admin", "--scope", "acme"
+    tokens = {name: acme.json("auth", "key", "create", name, *grant)["token"] for name in ("vms", "pods")}
     acme.env["QUORATE_TOKEN"] = tokens["pods"]
     allocate(acme, pod=2, listed=3, same=4)
     acme.run("reserve", "acme/ml:vcpus=5", "--commit", "--key", "labelled", "--label", "site=here")
