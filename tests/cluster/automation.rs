@@ -266,6 +266,28 @@ async fn a_crossing_fires_once_and_resolves_once_although_the_leader_dies() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn a_user_follows_its_tier_and_an_alert_on_cost_names_its_cap() {
+    let (_cluster, shell) = with_acme(1, "").await;
+    let plan = "templates: [{name: monthly, quotas: [{resource: cost_usd, policy: {limit: 300, period: month, \
+                caps: [20/year]}}]}]\n\
+                rules: [{scope: acme, name: default, pattern: '*', template: monthly, auto_create: 10}]";
+    shell.answer(&format!("apply -f {}", save(&shell, "tier.yaml", plan))).await;
+    shell.answer("quota set acme cost_usd 100 --period month").await;
+    shell.answer("alert put spend --scope acme --on cost").await;
+    shell.answer("consume acme/u1:cost_usd=14").await;
+    shell.answer("quota set acme cost_usd 5000").await;
+    let quota = shell.json("quota get acme/u1 cost_usd").await;
+    assert_eq!(quota["quota"]["policy"]["limit"]["amount"], "300");
+
+    shell.answer("reserve acme/u1:cost_usd=4 --key call").await;
+    assert!(firing(&shell).await.is_empty());
+    shell.answer("commit --hold-key call --actual acme/u1:cost_usd=3").await;
+    says(&shell, "alert list --firing", &["85% of the cap per year is spent (17 of 20)"]).await;
+    assert_eq!(firing(&shell).await[0]["window"], "year");
+    verify(&shell).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn a_silenced_alert_fires_when_the_silence_ends() {
     let (_cluster, shell) = with_acme(1, "").await;
     shell.answer("scope create acme/ml").await;

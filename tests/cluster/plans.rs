@@ -93,12 +93,12 @@ async fn tenants_on_a_tier_go_in_parts_and_their_export_is_compact() {
     let cluster = Cluster::form(Settings { nodes: 1, ..Settings::default() }).await;
     let shell = Shell::new(&cluster);
     let run = async |words: String| shell.run(&format!("{words} --timeout 10m")).await;
-    let tenants = (0..1_400).map(|tenant| format!("- {{path: saas/t{tenant}, template: startup}}\n"));
+    let tenants = (0..1_700).map(|tenant| format!("- {{path: saas/t{tenant}, template: startup}}\n"));
     let file = write(&shell, "tier.yaml", &format!("scopes:\n- path: saas\n{}", tenants.collect::<String>()));
     let diff = run(format!("diff -f {file}")).await;
-    assert!(diff.code == Some(5) && diff.stdout.contains("quotas to create: 8400"), "{diff:?}");
+    assert!(diff.code == Some(5) && diff.stdout.contains("quotas to create: 8500"), "{diff:?}");
     let applied = run(format!("apply -f {file}")).await;
-    assert!(applied.stdout.starts_with("applied: 11201 changes in 2 parts"), "{applied:?}");
+    assert!(applied.stdout.starts_with("applied: 11901 changes in 2 parts"), "{applied:?}");
     let exported = run("export saas --output json".into()).await;
     let json: serde_json::Value = serde_json::from_str(&exported.stdout).expect("JSON");
     assert_eq!(
@@ -107,7 +107,7 @@ async fn tenants_on_a_tier_go_in_parts_and_their_export_is_compact() {
     );
     let one = write(&shell, "one.yaml", "scopes:\n- path: saas\n- {path: saas/t7, template: startup}\n");
     let pruned = run(format!("apply --prune -f {one}")).await;
-    assert!(pruned.stdout.starts_with("applied: 1399 changes"), "{pruned:?}");
+    assert!(pruned.stdout.starts_with("applied: 1699 changes"), "{pruned:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -131,7 +131,7 @@ async fn pruning_is_atomic_repeatable_and_spares_what_an_export_cut_off() {
     let diff = shell.run(&format!("diff --prune -f {file}")).await;
     assert!(diff.code == Some(5) && diff.stdout.contains("deleted scope acme/ml/alice"), "{diff:?}");
     let apply = format!("apply --prune -f {file} --request-id {}", new_request_id());
-    assert_eq!(shell.json(&apply).await["changed"], 9);
+    assert_eq!(shell.json(&apply).await["changed"], 8);
     assert_eq!(shell.json(&apply).await["replayed"], true);
     shell.answer("scope get other").await;
     let events = shell.directory.path().join("events").display().to_string();

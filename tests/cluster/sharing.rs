@@ -215,6 +215,8 @@ async fn a_tenant_learns_that_it_could_borrow_and_nothing_of_its_neighbour() {
     );
 
     b.ok("CreateScope", json!({"path": "pool/b/x"})).await;
+    admin.ok("PutRole", json!({"name": "owner", "permissions": ["own_limit"]})).await;
+    admin.ok("GrantRole", json!({"principal": "b", "role": "owner", "scope": "pool/b"})).await;
     for (caller, scope, text) in [
         (&admin, "pool/b", "9 concurrent_gpus would be guaranteed within pool,"),
         (&b, "pool/b", "it does not fit the guarantees above the caller's subtree"),

@@ -170,7 +170,7 @@ mod upgrade {
 
     #[tokio::test(flavor = "multi_thread")]
     #[ignore = "needs a released program in QUORATE_RELEASED_BIN; run scripts/check.sh compat-upgrade"]
-    async fn on_demand_an_upgraded_ledger_keeps_its_decimals_until_they_are_raised() {
+    async fn on_demand_an_upgraded_ledger_gets_the_decimals_of_a_new_one() {
         let mut cluster = released::single(12).await;
         let shell = Shell::released(&cluster);
         for words in ["scope create acme", "quota set acme cost_usd 10"] {
@@ -180,9 +180,7 @@ mod upgrade {
         released::replace_all(&mut cluster).await;
         let shell = Shell::new(&cluster);
         shell.answer("cluster upgrade").await;
-        assert_eq!(decimals(&shell, "cost_usd").await, 2);
-        shell.failure("reserve acme:cost_usd=0.0016", 2, &["quorate resource update"]).await;
-        shell.answer("resource update cost_usd --decimals 9").await;
+        assert_eq!(decimals(&shell, "cost_usd").await, 9);
         shell.answer(&format!("commit {} acme:cost_usd=0.0016", reserved["hold_id"])).await;
 
         cluster.nodes[0].kill();
@@ -191,12 +189,7 @@ mod upgrade {
         let before = quota(&shell, &format!("acme cost_usd --at {}", reserved["revision"])).await;
         assert_eq!(before["counters"]["available"], "7.5");
         assert!(shell.answer("history quota acme cost_usd").await.contains("0.0016"));
-        assert!(
-            shell
-                .answer("events list --resource cost_usd --kind Resource_Updated")
-                .await
-                .contains("from 2 to 9")
-        );
+        assert!(shell.answer("events list --kind Cluster_Upgraded").await.contains("cost_usd from 2 to 9"));
         let export = shell.directory.path().join("events.jsonl");
         fs::write(&export, shell.run("events export").await.stdout).expect("write the export");
         let verified = shell.run(&format!("verify {}", export.display())).await;

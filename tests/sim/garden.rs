@@ -14,7 +14,7 @@ const GARDEN: &str = "garden";
 /// Its children are made by their first reserve, up to a cap.
 const SUN: &str = "garden/sun";
 
-/// Its limit clamps some templates.
+/// Its limit is below that of some templates.
 const SHADE: &str = "garden/shade";
 
 /// Its limit is autoscaled.

@@ -23,7 +23,7 @@ scenario("a custom budget in USD reads as money", {}, async (page, node) => {
   await page.goto("/#/templates");
   await sees(page.locator("main"), "limit $60.50");
   await page.goto("/#/alerts?scope=acme");
-  await sees(card(page, "Firing"), "has run out: $60.50 of $60.50 is taken", "100% is taken ($60.50 of $60.50)");
+  await sees(card(page, "Firing"), "has run out: $60.50 of $60.50 is taken", "100% is spent ($60.50 of $60.50)");
   await page.goto(quotaPage(scope, resource));
   await sees(card(page, "Usage"), /Limit\s*\$60\.50/);
   await sees(card(page, "History"), "$0.004 travel");

@@ -322,10 +322,10 @@ async fn transcripts(seeds: u64, has_neighbour: bool) -> Vec<Vec<(String, Answer
     let mut all = Vec::new();
     for seed in 0..seeds {
         let parent = format!("org{seed}");
-        let [memory, calls] = ["memory_gb", "api_calls"].map(|resource| set_quota(&parent, resource, 1_000));
-        admin
-            .batch(json!([{"create_scope": {"path": parent}}, {"set_quota": memory}, {"set_quota": calls}]))
-            .await;
+        admin.ok("CreateScope", json!({"path": parent})).await;
+        for resource in ["memory_gb", "api_calls", "vcpus"] {
+            admin.ok("SetQuota", set_quota(&parent, resource, 1_000)).await;
+        }
         let mut first = Tenant::new(&admin, &parent, "first", 2 * seed).await;
         let mut second = Tenant::new(&admin, &parent, "first-not", 2 * seed + 1).await;
         for step in 1..=STEPS {

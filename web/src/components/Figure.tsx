@@ -29,7 +29,7 @@ export function Obtainable({ quota }: { quota: { obtainable?: Amount; hidden_lim
 
 /** The node writes amounts without a unit. Only in its own phrases is a number certain to be one. */
 const AMOUNT =
-  /(?<=is taken \((?:[\d.]+ of )?|its credit balance is | (?=[\d.]+ of [\d.]+ is taken)|\d of (?=[\d.]+ is taken))(\d+(?:\.\d+)?)/;
+  /(?<=is (?:taken|spent) \((?:[\d.]+ of )?|its credit balance is | (?=[\d.]+ of [\d.]+ is taken)|\d of (?=[\d.]+ is taken))(\d+(?:\.\d+)?)/;
 
 export function AlertMessage({ notice: { message, resource } }: { notice: AlertNotice }) {
   const unit = unitOf(resource);

@@ -87,7 +87,16 @@ fn tree_event(body: &Body) -> Option<String> {
             upgraded.previous
         ),
         Body::ClusterUpgraded(upgraded) => {
-            format!("upgraded the cluster from version {} to {}", upgraded.previous, upgraded.version)
+            // Nothing was counted at the decimals that a new ledger leaves behind.
+            let raised = if upgraded.monthly_tiers { &[] } else { &upgraded.updated_resources[..] };
+            let raised = raised.iter().map(|it| {
+                format!(
+                    "; raised the decimals of {} from {} to {}",
+                    it.resource, it.previous_decimals, it.decimals
+                )
+            });
+            let (previous, version) = (upgraded.previous, upgraded.version);
+            format!("upgraded the cluster from version {previous} to {version}{}", raised.collect::<String>())
         }
         Body::EpochStarted(started) => {
             let how = if started.cause() == v1::EpochCause::Recovery { "a recovery" } else { "a restore" };

@@ -1,6 +1,10 @@
 //! Alerts and their notices.
 
-use quorate_ledger::automation::{Alert, AlertKind, ConditionKey, Named, Notice, Notification, Severity};
+use quorate_ledger::automation::{
+    Alert, AlertKind, ConditionKey, GaugedCap, Named, Notice, Notification, Severity,
+};
+use quorate_ledger::tree::CapSelector;
+use quorate_ledger::value::Every;
 use quorate_ledger::{Malformed, Name, ResourceId, ScopeId};
 use quorate_proto::v1;
 
@@ -68,6 +72,15 @@ pub(super) fn condition_key(scope: u32, resource: u32, alert: u64) -> ConditionK
     ConditionKey { scope: ScopeId(scope), resource: ResourceId(resource), alert }
 }
 
+fn decode_cap(window: &str, selector: &str) -> Result<Option<GaugedCap>, Malformed> {
+    if window.is_empty() {
+        return Ok(None);
+    }
+    let every = Every::parse(window).map_err(|problem| Malformed::new("window", problem))?;
+    let selector = (!selector.is_empty()).then(|| CapSelector::parse(selector)).transpose();
+    Ok(Some(GaugedCap { every, selector: selector.map_err(|problem| Malformed::new("selector", problem))? }))
+}
+
 pub(super) fn decode_notice(message: v1::AlertNotice) -> Result<Notice, Malformed> {
     Ok(Notice {
         incident: message.incident_id,
@@ -81,12 +94,14 @@ pub(super) fn decode_notice(message: v1::AlertNotice) -> Result<Notice, Malforme
         used: message.used,
         limit: message.limit,
         utilization: message.utilization,
+        cap: decode_cap(&message.window, &message.selector)?,
         channels: channels(&message.channels)?,
         since: message.since_ms,
     })
 }
 
 pub fn encode_notice(notice: &Notice) -> v1::AlertNotice {
+    let cap = notice.cap.as_ref();
     v1::AlertNotice {
         incident_id: notice.incident,
         alert_scope: notice.alert.scope.to_string(),
@@ -105,6 +120,8 @@ pub fn encode_notice(notice: &Notice) -> v1::AlertNotice {
         channels: notice.channels.iter().map(ToString::to_string).collect(),
         since_ms: notice.since,
         test: notice.resource.is_none(),
+        window: cap.map(|cap| cap.every.to_string()).unwrap_or_default(),
+        selector: cap.and_then(|cap| cap.selector.as_ref()).map(ToString::to_string).unwrap_or_default(),
     }
 }
 

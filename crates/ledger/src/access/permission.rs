@@ -128,6 +128,12 @@ impl Permissions {
         Self(self.0 | others.0)
     }
 
+    /// Without this one.
+    #[must_use]
+    pub fn without(self, permission: Permission) -> Self {
+        Self(self.0 & !(1 << permission as u32))
+    }
+
     /// Each, in their order.
     pub fn iter(self) -> impl Iterator<Item = Permission> {
         Permission::ALL.iter().copied().filter(move |permission| self.has(*permission))
@@ -139,7 +145,7 @@ impl Permissions {
     }
 }
 
-/// The role that has every permission.
+/// The role that has every permission, but `own_limit` only at the top.
 pub const ADMIN: &str = "admin";
 
 /// They are rules, so none changes within a cluster version.

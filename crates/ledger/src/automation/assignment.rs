@@ -10,7 +10,7 @@ use crate::{Name, ResourceId, Revision, Scope, ScopeId, Tree};
 pub enum Source {
     /// It is as the template says.
     Rule,
-    /// The template's limit does not fit below the limit above; it has the most that does.
+    /// The template's limit or guarantee does not fit the sum above.
     Clamped,
     /// The rule's change was refused.
     Blocked,
@@ -32,6 +32,10 @@ impl Assignment {
         self.quotas.get(&resource).is_some_and(|source| *source != Source::Manual)
     }
 
+    pub(crate) fn clamped(&self) -> impl Iterator<Item = ResourceId> {
+        self.quotas.iter().filter(|(_, source)| **source == Source::Clamped).map(|(resource, _)| *resource)
+    }
+
     /// The template of its rule.
     pub fn template(&self) -> Option<&Name> {
         self.rule.as_ref().map(|(_, template, _)| template)
@@ -45,6 +49,11 @@ impl Automation {
 
     pub(crate) fn is_assigned(&self, scope: ScopeId, resource: ResourceId) -> bool {
         self.assignment(scope).is_some_and(|assignment| assignment.owns(resource))
+    }
+
+    /// The scopes with a clamped quota.
+    pub(crate) fn clamped_scopes(&self) -> impl ExactSizeIterator<Item = (ScopeId, &Assignment)> {
+        self.clamped.iter().map(|scope| (*scope, &self.assignments[scope]))
     }
 
     pub(crate) fn is_hindered(&self, scope: ScopeId) -> bool {

@@ -1,6 +1,8 @@
 //! The report of a crossing, and its message template.
 
 use super::{AlertKind, ConditionKey, Named, Severity};
+use crate::tree::CapSelector;
+use crate::value::Every;
 use crate::{LogTime, Name, Path, Revision};
 
 const MAX_TEMPLATE: usize = 512;
@@ -39,8 +41,19 @@ pub struct Notice {
     pub used: String,
     pub limit: String,
     pub utilization: String,
+    /// The cap that the figures are of; none for the limit.
+    pub cap: Option<GaugedCap>,
     pub channels: Vec<Name>,
     pub since: LogTime,
+}
+
+/// Identifies a cap of a quota.
+#[derive(Debug, Clone, PartialEq, Eq)]
+pub struct GaugedCap {
+    /// The length of its window.
+    pub every: Every,
+    /// Of a label cap.
+    pub selector: Option<CapSelector>,
 }
 
 pub(super) fn check_template(template: &str) -> Result<(), String> {

@@ -132,6 +132,8 @@ pub(crate) struct Automation {
     deadlines: BTreeSet<(LogTime, EntryKey)>,
     thresholds: BTreeSet<(u32, Revision)>,
     pub(super) lowest_threshold: Option<u32>,
+    /// The scopes with a clamped quota.
+    pub(super) clamped: BTreeSet<ScopeId>,
     pub(super) turns: BTreeSet<(Revision, ScopeId)>,
     pub(super) incidents: BTreeMap<Revision, Arc<Notice>>,
     pub(super) backlogs: BTreeMap<Name, BTreeSet<Revision>>,
@@ -200,7 +202,10 @@ impl Automation {
         let key = entry.key();
         match entry {
             Entry::Rule(rule) => self.rules.insert(rule),
-            Entry::Assignment(scope, assignment) => drop(self.assignments.insert(scope, assignment)),
+            Entry::Assignment(scope, assignment) => {
+                self.clamped.extend(assignment.clamped().next().map(|_| scope));
+                self.assignments.insert(scope, assignment);
+            }
             Entry::Scan(scope, scan) => {
                 self.turns.insert((scan.turn, scope));
                 self.scans.insert(scope, scan);
@@ -234,7 +239,10 @@ impl Automation {
     fn remove(&mut self, key: EntryKey) -> Option<()> {
         match key {
             EntryKey::Rule(id) => drop(self.rules.remove(id)),
-            EntryKey::Assignment(scope) => drop(self.assignments.remove(&scope)),
+            EntryKey::Assignment(scope) => {
+                self.assignments.remove(&scope);
+                self.clamped.remove(&scope);
+            }
             EntryKey::Scan(scope) => drop(self.turns.remove(&(self.scans.remove(&scope)?.turn, scope))),
             EntryKey::Scaler(scope, resource) => {
                 self.deadlines.remove(&(self.scalers.remove(&(scope, resource))?.due?, key));

@@ -51,7 +51,7 @@ impl UpgradeCluster {
         Ok(Self { unused: Some(unused), ..self })
     }
 
-    /// As part of forming a cluster: also raises the decimals of memory, storage and cost.
+    /// As part of forming a cluster: also gives it the settings and the tiers of a new ledger.
     pub fn of_new_ledger(self) -> Self {
         Self { is_of_new_ledger: true, ..self }
     }

@@ -36,17 +36,15 @@ pub(crate) fn update_resource(cx: Context<'_>, command: &UpdateResource) -> Deci
     Ok(Decision::plain(Body::ResourceUpdated(Raised { id, name: name.clone(), decimals, previous })))
 }
 
-/// What a new ledger counts more finely than the first release did.
-pub(super) fn of_new_ledger(state: &State) -> Vec<Raised> {
-    let raise = |(name, decimals): (&str, u8)| {
+/// The built-in resources with fewer decimals than a new ledger has, each with the obstacles to raising them.
+pub(crate) fn coarse_resources(state: &State) -> impl Iterator<Item = (Raised, Vec<String>)> {
+    NEW_LEDGER_DECIMALS.into_iter().filter_map(|(name, decimals)| {
         let name = Name::parse(name).expect("catalogue names are names");
         let id = state.resource_id(&name)?;
         let previous = state.resource(id).decimals;
-        // A client may have been quicker than the upgrade.
-        let is_possible = previous < decimals && Finer { state, id, decimals }.obstacles().is_empty();
-        is_possible.then_some(Raised { id, name, decimals, previous })
-    };
-    NEW_LEDGER_DECIMALS.into_iter().filter_map(raise).collect()
+        (previous < decimals)
+            .then(|| (Raised { id, name, decimals, previous }, Finer { state, id, decimals }.obstacles()))
+    })
 }
 
 /// A resource with more decimals.

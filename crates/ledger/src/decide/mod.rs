@@ -9,7 +9,7 @@ pub(crate) mod admission;
 pub(crate) mod automation;
 pub(crate) mod conditional;
 pub(crate) mod credit;
-mod decimals;
+pub(crate) mod decimals;
 mod invoice;
 mod lease;
 pub(crate) mod legacy;

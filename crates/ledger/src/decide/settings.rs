@@ -3,7 +3,7 @@
 use super::{Context, Decided, decimals, unchanged};
 use crate::command::{AuditedOperation, OperationKind, UpgradeCluster};
 use crate::value::Settings;
-use crate::{Body, Decision, Malformed, Rejection, Revision, State, malformed};
+use crate::{Body, Decision, Malformed, Rejection, Revision, State, malformed, rules};
 
 pub(crate) fn update(cx: Context<'_>, asked: &Settings) -> Decided {
     let present = cx.state.settings();
@@ -38,7 +38,11 @@ pub(crate) fn upgrade(cx: Context<'_>, command: &UpgradeCluster) -> Decided {
         return Ok(unchanged("UpgradeCluster", 0));
     }
     let is_new = command.is_of_new_ledger() && version > previous;
-    let raised = if is_new { decimals::of_new_ledger(cx.state) } else { Vec::new() };
+    let mut raised = Vec::new();
+    if is_new || rules::UPGRADED_DECIMALS.holds_at(version) && !cx.state.has(rules::UPGRADED_DECIMALS) {
+        let possible = decimals::coarse_resources(cx.state).filter(|(_, obstacles)| obstacles.is_empty());
+        raised.extend(possible.map(|(raised, _)| raised));
+    }
     Ok(Decision::plain(Body::ClusterUpgraded {
         version,
         previous,

@@ -8,7 +8,6 @@ use crate::automation::{
     AlertKind, Condition, ConditionKey, Cursor, DenialWindow, Entry, EntryKey, MAX_BACKLOG, Notice,
     Notification, QUIET,
 };
-use crate::decide::automation::condition::reaches;
 use crate::event::Touched;
 use crate::pool::View;
 use crate::state::RowKey;
@@ -32,7 +31,9 @@ impl State {
                 && !self.money.has_wallet((scope, resource))
                 && standing.period.is_none_or(|period| period.rolled_over.is_zero())
                 && (self.money.burns().is_empty() || !self.money.burns().contains_key(&(scope, resource)))
-                && self.automation.lowest_threshold().is_none_or(|percent| !reaches(&standing, percent))
+                && self.automation.lowest_threshold().is_none_or(|percent| {
+                    !self.gauged(scope, account, standing, self.time).any(|gauged| gauged.reaches(percent))
+                })
         })
     }
 

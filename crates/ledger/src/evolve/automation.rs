@@ -96,6 +96,7 @@ impl State {
             || matches!(&event.body, Body::QuotaSet { policy, .. } if policy.autoscale().is_some())
         {
             self.note_body(event);
+            self.retry_clamps(&event.body);
             self.note_accounts(event);
         }
     }
@@ -259,7 +260,7 @@ impl State {
         self.put_entry(Entry::Assignment(scope, assignment));
     }
 
-    fn begin_scan(&mut self, root: ScopeId, purpose: Purpose) {
+    pub(super) fn begin_scan(&mut self, root: ScopeId, purpose: Purpose) {
         let assigns =
             purpose == Purpose::Rules || self.automation.scans().get(&root).is_some_and(|scan| scan.assigns);
         self.put_entry(Entry::Scan(root, Scan { turn: self.revision, assigns, ..Scan::default() }));

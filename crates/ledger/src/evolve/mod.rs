@@ -12,6 +12,7 @@ mod automation;
 mod billing;
 mod burn;
 mod charge;
+mod clamps;
 mod credit;
 mod history;
 mod hold;

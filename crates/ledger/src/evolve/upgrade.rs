@@ -1,9 +1,10 @@
 //! The changes of the state when the cluster version rises. A version that converts stored data adds one step to
 //! [`LADDER`].
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::Arc;
 
+use crate::automation::Purpose;
 use crate::money::{BookRow, COST, Posting};
 use crate::outcome::Payer;
 use crate::retry::WINDOW_MS;
@@ -19,8 +20,8 @@ const ANCIENT_MS: u64 = 365 * 24 * WINDOW_MS;
 type Step = fn(&mut State);
 
 /// An upgrade takes the step of each version that it reaches or skips, under the rules of its target version.
-const LADDER: [(Version, Step); 3] =
-    [(13, State::step_to_13), (15, State::step_to_15), (16, State::step_to_16)];
+const LADDER: [(Version, Step); 4] =
+    [(13, State::step_to_13), (15, State::step_to_15), (16, State::step_to_16), (17, State::step_to_17)];
 
 impl State {
     /// `is_new` marks the upgrade that forms a cluster, since every ledger starts at the oldest version.
@@ -50,6 +51,9 @@ impl State {
         }
         if is_new && self.has(rules::TIERS_LIMIT_GPUS) {
             self.close_tiers_to_gpus();
+        }
+        if is_new && self.has(rules::PRICED_TIERS) {
+            self.price_tiers();
         }
         self.watch_all_exhaustions();
     }
@@ -103,6 +107,19 @@ impl State {
         ended.into_iter().for_each(|(place, ids)| self.end_debt_at(place, &ids));
     }
 
+    /// Scans retry the clamped quotas, and gauge budgets by their spend. Open months show their discounts.
+    fn step_to_17(&mut self) {
+        self.state_earlier_discounts();
+        let parents = self.automation.clamped_scopes().filter_map(|(scope, _)| self.scope(scope).parent);
+        for parent in parents.collect::<BTreeSet<_>>() {
+            self.begin_scan(parent, Purpose::Rules);
+        }
+        let alerts = self.alerts_from(0).filter(|monitor| monitor.value.alert.lowest_threshold().is_some());
+        for scope in alerts.map(|monitor| monitor.scope).collect::<BTreeSet<_>>() {
+            self.begin_scan(scope, Purpose::Alerts);
+        }
+    }
+
     /// What an upgrade does to the floor. Version 12 raised it by log time, so it stays unless the event says
     /// which ids were never used.
     fn upgrade_request_floor(&mut self, reopened_from_ms: Option<u64>) {
@@ -128,6 +145,18 @@ impl State {
                 let monthly = Timing { period: Some(Every::Month), ..Timing::NONE };
                 *policy = Policy::with_timing(policy.limit, policy.terms().clone(), monthly);
             }
+            self.put_template(&Arc::new(tier));
+        }
+    }
+
+    /// As a limit, the cost of the tier `free` would deny every resource that has a price.
+    fn price_tiers(&mut self) {
+        let Some(cost) = self.tree.last_resource(COST) else { return };
+        let shipped = Self::default();
+        let untouched =
+            shipped.templates().filter_map(|tier| self.template(&tier.name)).filter(|tier| tier.version == 1);
+        for mut tier in untouched.map(|tier| Template::clone(tier)).collect::<Vec<_>>() {
+            tier.price_by(cost);
             self.put_template(&Arc::new(tier));
         }
     }

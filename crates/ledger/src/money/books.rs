@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 
 use rust_decimal::Decimal;
 
+use super::cap_counter::ValuesByUse;
 use super::{
     CapCounter, ChainHead, Claim, CounterKey, Customer, Debts, Enrollment, Lots, Money, OpenMonth,
     PackedLots, Reversed,
@@ -14,7 +15,7 @@ use crate::{HoldId, Place, Revision, ScopeId};
 macro_rules! tables {
     ($($(#[$doc:meta])* $table:ident: $variant:ident($key:ty, $value:ty),)*) => {
         #[derive(Debug, Clone, Default)]
-        pub(super) struct Books { $($table: BTreeMap<$key, $value>,)* }
+        pub(super) struct Books { $($table: BTreeMap<$key, $value>,)* values_by_use: ValuesByUse }
 
         #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
         pub enum BookKey { $($variant($key),)* }
@@ -43,10 +44,16 @@ macro_rules! tables {
             }
 
             pub(crate) fn put_row(&mut self, row: BookRow) {
+                if let BookRow::CapCounter(key, counter) = &row {
+                    self.rank_value(*key, Some(counter));
+                }
                 match row { $(BookRow::$variant(key, value) => _ = self.books.$table.insert(key, value),)* }
             }
 
             pub(crate) fn remove_row(&mut self, key: BookKey) {
+                if let BookKey::CapCounter(key) = key {
+                    self.rank_value(key, None);
+                }
                 match key { $(BookKey::$variant(key) => _ = self.books.$table.remove(&key),)* }
             }
         }
@@ -77,6 +84,15 @@ tables! {
 }
 
 impl Money {
+    fn rank_value(&mut self, key: CounterKey, new: Option<&CapCounter>) {
+        self.books.values_by_use.replace(key, self.books.cap_counters.get(&key), new);
+    }
+
+    /// The slot of the value that has used most of a label cap in a window.
+    pub(crate) fn fullest_slot(&self, place: Place, cap: u64, window: Revision) -> Option<u64> {
+        self.books.values_by_use.fullest_slot(place, cap, window)
+    }
+
     pub(crate) fn charge_floor(&self) -> Revision {
         self.floor().get(&()).copied().unwrap_or(0)
     }

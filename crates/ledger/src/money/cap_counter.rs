@@ -1,5 +1,6 @@
 //! The counters of label caps. A quota stores their windows, with the use that has no counter here.
 
+use std::collections::BTreeSet;
 use std::ops::RangeInclusive;
 use std::sync::Arc;
 
@@ -37,6 +38,40 @@ pub struct CapCounter {
     pub pending: Pending,
 }
 
+/// The values of each cap and window by their use, so that an alert finds the fullest without a walk over all.
+#[derive(Debug, Clone, Default)]
+pub(super) struct ValuesByUse(BTreeSet<RankedValue>);
+
+/// A quota, the id of a cap, a window, the use of a value, and its slot.
+type RankedValue = (Place, u64, Revision, I256, u64);
+
+impl ValuesByUse {
+    pub(super) fn replace(&mut self, key: CounterKey, old: Option<&CapCounter>, new: Option<&CapCounter>) {
+        let (place, cap, slot) = key;
+        let rank = |counter: &CapCounter| {
+            (slot > OWN_VALUES && counter.window != 0).then_some((
+                place,
+                cap,
+                counter.window,
+                counter.used.0,
+                slot,
+            ))
+        };
+        let (old, new) = (old.and_then(rank), new.and_then(rank));
+        if old != new {
+            if let Some(old) = old {
+                self.0.remove(&old);
+            }
+            self.0.extend(new);
+        }
+    }
+
+    pub(super) fn fullest_slot(&self, place: Place, cap: u64, window: Revision) -> Option<u64> {
+        let all = (place, cap, window, I256::MIN, 0)..=(place, cap, window, I256::MAX, u64::MAX);
+        self.0.range(all).next_back().map(|(.., slot)| *slot)
+    }
+}
+
 /// The budget that holds take before it is charged.
 #[derive(Debug, Clone, Copy, PartialEq, Eq, Default)]
 pub struct Pending {
@@ -60,7 +95,11 @@ impl Pending {
 
     /// Held and accruing.
     pub(crate) fn at(self, now: LogTime) -> Sum {
+        self.held + self.accruing(now)
+    }
+
+    pub(crate) fn accruing(self, now: LogTime) -> Sum {
         let accrued = self.hourly.0.wrapping_mul(now.into()).wrapping_sub(I256::from_be_bytes(self.offset));
-        self.held + Sum(accrued.max(I256::ZERO) / HOUR)
+        Sum(accrued.max(I256::ZERO) / HOUR)
     }
 }

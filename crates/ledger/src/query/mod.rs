@@ -9,6 +9,8 @@ mod pool;
 pub mod rollout;
 mod standing;
 mod start;
+mod upgrade;
+mod upgrade_money;
 pub mod what_if;
 
-pub use self::{drift::*, dry_run::*, export::*, holders::*, pool::*, standing::*};
+pub use self::{drift::*, dry_run::*, export::*, holders::*, pool::*, standing::*, upgrade::*};

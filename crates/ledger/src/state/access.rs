@@ -58,7 +58,7 @@ impl State {
         let subject = (!is_anonymous && !identity.is_key()).then(|| identity.principal.into());
         let mut rights = Rights { subject, ..Rights::default() };
         for (scope, role) in self.principals_of(identity).flat_map(|principal| self.grants_of(principal)) {
-            let permissions = self.role(role).unwrap_or_default();
+            let permissions = self.granted_by(role, scope);
             rights.add(scope, permissions);
             let refunds = scope.filter(|_| permissions.has(Permission::Refund));
             rights.refunds.extend(refunds.map(|scope| (scope.clone(), self.refunder(role))));
@@ -140,6 +140,15 @@ impl State {
         shipped
             .map(|(_, permissions)| permissions)
             .or_else(|| self.globals.roles.as_ref()?.get(name).copied())
+    }
+
+    /// The permissions that a grant of a role gives; `None` is the top. A tenant's `admin` must not raise its own limit.
+    pub(crate) fn granted_by(&self, role: &Name, scope: Option<&Path>) -> Permissions {
+        let permissions = self.role(role).unwrap_or_default();
+        if scope.is_some() && role.as_str() == ADMIN && self.has(rules::CAPPED_ADMINS) {
+            return permissions.without(Permission::OwnLimit);
+        }
+        permissions
     }
 
     /// The kind of a role with `refund`.

@@ -92,6 +92,29 @@ impl<'a> LabelCapMeter<'a> {
         own.fold(first, |least, next| if next.1.room < least.1.room { next } else { least })
     }
 
+    /// The most that one counter has spent or accrued, and its value unless it is the shared one.
+    pub(crate) fn most_spent(&self) -> (Option<&'a str>, Amount) {
+        let accruing = |counter: Option<&CapCounter>| {
+            counter.map(|it| it.pending.accruing(self.now)).unwrap_or_default()
+        };
+        let amount = |sum: Sum| self.cap.amount.total(sum.units(self.cap.amount.scale()));
+        let mut shared = Sum::from(self.current.used);
+        if !self.of.selector.is_per_value() {
+            return (None, amount(shared + accruing(self.counter(ALL_VALUES))));
+        }
+        if self.is_full() {
+            shared += accruing(self.counter(ALL_VALUES)) - accruing(self.in_window(OWN_VALUES));
+        }
+        let slot = self.state.money.fullest_slot(self.place, self.of.id(), self.current.first_spend);
+        match slot
+            .and_then(|slot| self.counter(slot))
+            .map(|own| (own, amount(own.used + accruing(Some(own)))))
+        {
+            Some((own, spent)) if spent >= amount(shared) => (Some(&*own.value), spent),
+            _ => (None, amount(shared)),
+        }
+    }
+
     /// The amount of a charge that fell into this window.
     pub(crate) fn share_of(&self, line: &ChargeLine) -> Option<Sum> {
         let window = WindowId::of(self.cap, self.current);

@@ -63,7 +63,7 @@ pub struct Raised {
     pub previous: u8,
 }
 
-/// What the upgrade that forms a cluster raises. The catalogue itself must stay: old events are verified from it.
+/// What an upgrade raises. The catalogue itself must stay: old events are verified from it.
 pub(crate) const NEW_LEDGER_DECIMALS: [(&str, u8); 3] =
     [("storage_gb", 9), ("memory_gb", 9), ("cost_usd", 9)];
 

@@ -18,7 +18,24 @@ pub struct Template {
     pub quotas: Vec<(ResourceId, Policy)>,
 }
 
+/// A description states a price by ending like ", $29.99 a month".
+const PRICE_SUFFIX: &str = " a month";
+
 impl Template {
+    /// The monthly price with which its description ends.
+    pub fn price(&self) -> Option<Decimal> {
+        let (_, figure) = self.description.strip_suffix(PRICE_SUFFIX)?.rsplit_once('$')?;
+        Decimal::from_str_exact(figure).ok().filter(Decimal::is_sign_positive)
+    }
+
+    /// Turns its limit on a resource into its price.
+    pub(crate) fn price_by(&mut self, cost: ResourceId) {
+        if let Some(price) = self.policy(cost).and_then(Policy::effective) {
+            self.description = format!("{}, ${price}{PRICE_SUFFIX}", self.description);
+            self.quotas.retain(|(id, _)| *id != cost);
+        }
+    }
+
     /// What it says of a resource.
     pub fn policy(&self, resource: ResourceId) -> Option<&Policy> {
         let position = self.quotas.binary_search_by_key(&resource, |(id, _)| *id).ok()?;
@@ -113,8 +130,8 @@ const TIERS: [Tier; 5] = [
     ),
 ];
 
-/// The templates that every ledger begins with. `resource` finds a resource of the catalogue and
-/// its decimals.
+/// The templates of an empty ledger, which the upgrade that forms a cluster revises. `resource` finds a resource of
+/// the catalogue and its decimals.
 pub(crate) fn shipped(resource: impl Fn(&str) -> (ResourceId, u8)) -> Vec<Template> {
     TIERS
         .into_iter()

@@ -82,7 +82,7 @@
 //! finding PATH NAME QUOTA_PATH RESOURCE [detail=TEXT]     the leader's report; without a detail it ends
 //! advance CHANNEL REVISION
 //! batch, commands, end                                    all or nothing
-//! plan|prune, commands (resource, template, scope, quota, apply_template, grant, rule, keep_unnamed), end
+//! plan|prune, commands (resource, template, scope, quota, apply_template, price, grant, rule, keep_unnamed), end
 //! ```
 //!
 //! A LIMIT is an amount, `unlimited` or `inherit`. A TERM is one of `soft= grace= burst= max_burst=
@@ -373,6 +373,10 @@ scripts! {
     a_cap_is_a_further_window: "caps",
     a_label_cap_counts_one_label_or_each_value: "label_caps",
     a_reported_cost_replaces_prices_under_a_markup: "reported_cost",
+    a_call_without_a_price_pays_its_reported_cost_or_is_refused: "unpriced_calls",
+    backdated_usage_counts_in_no_later_period: "backdated_usage",
+    a_pack_of_units_can_be_used_and_is_paid_once: "packs",
+    a_statement_shows_discounts_apart_from_payments: "stated_discounts",
     one_rule_creates_a_team_and_its_user: "auto_create_nested",
     nesting_compares_only_like_periods: "period_nesting",
     credits_are_spent_once_after_the_allowance: "credits",

@@ -159,7 +159,8 @@ impl Model {
         if world.version < 13 && world.next_scope > 0 {
             world.skip(world.revision + 1);
         }
-        if command.is_of_new_ledger() && world.version < command.version() {
+        let reaches_17 = world.version < 17 && command.version() >= 17;
+        if reaches_17 || command.is_of_new_ledger() && world.version < command.version() {
             for name in ["memory_gb", "storage_gb", "cost_usd"] {
                 if let Some(finer) = world.with_decimals(name, 9) {
                     *world = finer;

@@ -101,6 +101,8 @@ impl Item {
             "used": notice.used,
             "limit": notice.limit,
             "utilization": notice.utilization,
+            "window": notice.window,
+            "selector": notice.selector,
             "since": utc(notice.since_ms),
         })
     }

@@ -329,8 +329,8 @@ async fn a_cheaper_tier_and_old_holds_are_found() {
     assert!(advice.iter().all(|it| it.scope == "acme"), "{advice:?}");
     let [tier, leak, old] = [Kind::Tier, Kind::LeakedHold, Kind::IdleHold]
         .map(|kind| advice.iter().find(|it| it.kind() == kind).expect("one of each kind"));
-    assert_eq!((&*tier.template, tier.monthly_saving()), ("developer", "0"));
-    assert!(tier.evidence.iter().any(|fact| fact.ends_with("falls by 70 a month")), "{tier:?}");
+    assert_eq!((&*tier.template, tier.monthly_saving()), ("developer", "70"));
+    assert!(tier.evidence.iter().any(|fact| fact == "developer costs 29.99 a month"), "{tier:?}");
     assert!(
         tier.evidence.iter().any(|fact| fact.starts_with("free does not fit: instances: the peak is 6")),
         "{tier:?}"
@@ -360,8 +360,8 @@ async fn a_tier_that_a_rule_gave_is_advised_on() {
         days.peak("acme/ml", 6).await;
     }
     let tier = days.advice("acme").await.into_iter().find(|it| it.kind() == Kind::Tier).expect("a tier");
-    assert_eq!((&*tier.scope, &*tier.template, tier.monthly_saving()), ("acme/ml", "developer", "0"));
-    assert!(tier.evidence.iter().any(|fact| fact.ends_with("falls by 70 a month")), "{tier:?}");
+    assert_eq!((&*tier.scope, &*tier.template, tier.monthly_saving()), ("acme/ml", "developer", "70"));
+    assert!(tier.evidence.iter().any(|fact| fact == "developer costs 29.99 a month"), "{tier:?}");
     assert!(tier.evidence.iter().any(|fact| fact.contains("what a rule gave")), "{tier:?}");
     days.apply(tier.plan).await;
     assert!(days.advice("acme").await.iter().all(|it| it.kind() != Kind::Tier));

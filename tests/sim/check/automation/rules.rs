@@ -1,4 +1,4 @@
-//! A scope has the limit of its rule, or as much of it as fits, unless its quota was set or deleted by hand.
+//! A scope has the limit of its rule, unless its quota was set or deleted by hand. Version 16 clamps it to those above.
 
 use std::collections::{BTreeMap, BTreeSet};
 
@@ -14,11 +14,13 @@ pub(super) struct Rules {
     by_name: BTreeMap<String, AssignmentRule>,
     templates: BTreeMap<String, Option<Policy>>,
     by_hand: BTreeSet<u32>,
+    version: u32,
 }
 
 impl Rules {
     pub(super) fn follow(&mut self, tree: &Tree, event: &Event) -> Verdict {
         match &event.body {
+            Some(Body::ClusterUpgraded(upgraded)) => self.version = upgraded.version,
             Some(Body::RulePut(rule)) => {
                 drop(self.by_name.insert(rule.name.clone(), AssignmentRule::clone(rule)));
             }
@@ -58,8 +60,8 @@ impl Rules {
     pub(super) fn check_settled(&self, tree: &Tree) -> Verdict {
         for (id, scope) in &tree.0 {
             let Some(rule) = self.winner(scope).filter(|_| !self.by_hand.contains(id)) else { continue };
-            let wanted =
-                limit(self.templates[&rule.template].as_ref()).map(|limit| limit.min(tree.ceiling(scope)));
+            let ceiling = if self.version < 17 { tree.ceiling(scope) } else { u64::MAX };
+            let wanted = limit(self.templates[&rule.template].as_ref()).map(|limit| limit.min(ceiling));
             if scope.limit != wanted {
                 return Err(format!("{scope:?} lacks the limit of its rule {}, {wanted:?}", rule.name));
             }

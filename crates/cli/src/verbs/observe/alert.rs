@@ -36,7 +36,7 @@ pub enum AlertCommand {
 
 #[derive(Debug, Clone, Copy, PartialEq, ValueEnum)]
 enum Kind {
-    /// Use has reached a percentage of the limit
+    /// Use has reached a percentage of the limit; for a budget, its spend in the limit or in a cap
     #[value(alias = "utilisation")]
     Utilization,
     /// The same for budgets alone

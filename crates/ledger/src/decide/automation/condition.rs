@@ -1,7 +1,9 @@
 //! Whether one alert fires on one quota, and when that changes.
 
 use quorate_base::planted::{Bug, planted};
+use smallvec::SmallVec;
 
+use super::gauged::Gauged;
 use super::notice::Occasion;
 use crate::automation::{
     AlertKind, Condition, ConditionKey, DenialWindow, Monitor, Notice, Placed, Severity,
@@ -25,9 +27,31 @@ pub(crate) struct Gauge<'a> {
     condition: &'a Condition,
 }
 
-impl Gauge<'_> {
+impl<'a> Gauge<'a> {
     fn standing(&self, time: LogTime) -> Standing {
         self.state.standing(self.key.scope, self.account, time)
+    }
+
+    fn all_gauged(&self, time: LogTime) -> impl Iterator<Item = Gauged<'a>> + use<'a> {
+        self.state.gauged(self.key.scope, self.account, self.standing(time), time)
+    }
+
+    /// The limit or cap that an incident is about, or else the fullest that has reached the threshold. An incident
+    /// stays with its cap, so that it ends with that window and another cap gets an incident of its own.
+    fn gauged(&self, severity: Severity, time: LogTime) -> Option<Gauged<'a>> {
+        let percent = self.monitor.value.alert.threshold(severity)?;
+        match self.condition.incident(severity) {
+            Some(fired) => self.all_gauged(time).find(|gauged| gauged.is(fired.cap.as_ref())),
+            None => self
+                .all_gauged(time)
+                .filter(|gauged| gauged.reaches(percent))
+                .reduce(|fullest, next| if next.compare(&fullest).is_gt() { next } else { fullest }),
+        }
+    }
+
+    /// The ends of the running windows of the gauged caps.
+    fn cap_ends(&self, now: LogTime) -> impl Iterator<Item = LogTime> {
+        self.all_gauged(now).filter_map(|gauged| gauged.cap_end)
     }
 
     /// A grace that the turn of a period cuts short never ends.
@@ -41,7 +65,8 @@ impl Gauge<'_> {
             _ if !is_firing && time < *silenced_until => false,
             AlertKind::Utilization | AlertKind::Budget => alert.threshold(severity).is_some_and(|percent| {
                 let slack = alert.hysteresis_percent.filter(|_| is_firing && !planted(Bug::NoHysteresis));
-                reaches(&self.standing(time), percent.saturating_sub(slack.unwrap_or_default()))
+                let percent = percent.saturating_sub(slack.unwrap_or_default());
+                self.gauged(severity, time).is_some_and(|gauged| gauged.reaches(percent))
             }),
             _ if alert.severity != Some(severity) => false,
             AlertKind::Grace => {
@@ -99,14 +124,19 @@ impl Gauge<'_> {
             .period_at(now)
             .map(|period| period.end)
             .filter(|end| *end < LogTime::MAX && *end > now);
+        let cap_ends: SmallVec<_, 4> = self.cap_ends(now).collect();
         let times = [
             Some(*silenced_until),
             self.grace_end().map(|end| end.saturating_sub(alert.within_ms)),
             self.condition.denials.map(|window| window.last.saturating_add(alert.within_ms)),
             turn,
-            self.flip_by_accrual(now, turn),
+            self.flip_by_accrual(now, cap_ends.iter().copied().chain(turn).min()),
         ];
-        let flips = times.into_iter().flatten().filter(|time| *time > now && self.flip(*time).is_some());
+        let flips = times
+            .into_iter()
+            .flatten()
+            .chain(cap_ends)
+            .filter(|time| *time > now && self.flip(*time).is_some());
         // Carried overage and rollover can take several periods to resolve it.
         let figures = |time| (self.standing(time).used, self.standing(time).limit);
         let drifts = |end: &LogTime| {
@@ -117,7 +147,7 @@ impl Gauge<'_> {
         flips.chain(turn.filter(drifts)).min()
     }
 
-    /// Cost accrues without events, and only grows within a period.
+    /// Cost accrues without events, and only grows until a period or a cap turns.
     fn flip_by_accrual(&self, now: LogTime, turn: Option<LogTime>) -> Option<LogTime> {
         self.state.money.burns().get(&(self.key.scope, self.key.resource))?;
         let (mut before, mut after) =
@@ -159,10 +189,12 @@ impl Gauge<'_> {
 
     fn event(&self, severity: Severity, detail: &str, now: LogTime) -> AutomationEvent {
         let (scope, fired) = (self.state.scope(self.key.scope), self.condition.incident(severity));
+        let gauged = self.gauged(severity, now).unwrap_or_else(|| Gauged::taken(self.standing(now)));
         let occasion = Occasion {
             monitor: self.monitor,
             scope,
             resource: Some(self.key.resource),
+            gauged: Some(gauged),
             severity,
             fired,
             detail,
@@ -174,16 +206,6 @@ impl Gauge<'_> {
             AutomationEvent::AlertFired(notice)
         }
     }
-}
-
-#[inline]
-pub(crate) fn reaches(standing: &Standing, percent: u32) -> bool {
-    let taken = standing.used.units() + standing.held.units() + standing.accruing.units();
-    standing.limit.is_some_and(|limit| {
-        taken > 0
-            && (taken - standing.paid_before) * 100
-                >= (limit.units() - standing.paid_before) * i128::from(percent)
-    })
 }
 
 impl State {

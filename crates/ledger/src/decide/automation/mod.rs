@@ -1,6 +1,7 @@
 //! The permissions and decisions of commands on rules, alerts and channels.
 
 pub(crate) mod condition;
+mod gauged;
 pub(super) mod idle;
 mod notice;
 pub(crate) mod scaler;
@@ -146,6 +147,7 @@ fn test_alert(cx: Context<'_>, named: &Named) -> Result<AutomationEvent, Rejecti
         monitor,
         scope: cx.state.scope(monitor.scope),
         resource: None,
+        gauged: None,
         severity: Severity::Info,
         fired: None,
         detail: &format!("this is a test of the alert {}", named.name),

@@ -1,5 +1,6 @@
 //! Builds the report of a crossing.
 
+use super::gauged::Gauged;
 use crate::automation::{
     ConditionKey, MAX_MESSAGE, Monitor, Named, Notice, Placed, Severity, percent_text, render,
 };
@@ -10,6 +11,8 @@ pub(super) struct Occasion<'a> {
     pub(super) monitor: &'a Placed<Monitor>,
     pub(super) scope: &'a Scope,
     pub(super) resource: Option<ResourceId>,
+    /// The figures, unless it is a test.
+    pub(super) gauged: Option<Gauged<'a>>,
     pub(super) severity: Severity,
     /// The notice that this one resolves.
     pub(super) fired: Option<&'a Notice>,
@@ -20,12 +23,10 @@ pub(super) struct Occasion<'a> {
 impl State {
     /// The notice of the next event.
     pub(super) fn notice(&self, occasion: &Occasion<'_>, now: LogTime) -> Notice {
-        let Occasion { monitor, scope, resource, severity, fired, detail } = *occasion;
+        let Occasion { monitor, scope, resource, gauged, severity, fired, detail } = *occasion;
         let alert = &monitor.value.alert;
-        let standing =
-            resource.and_then(|id| scope.account(id)).map(|account| self.standing(scope.id, account, now));
         let (taken, limit) =
-            standing.map(|it| it.since_top_up()).map_or((None, None), |it| (Some(it.0), it.1));
+            gauged.map(|it| it.standing.since_top_up()).map_or((None, None), |it| (Some(it.0), it.1));
         let utilization = taken.zip(limit).map_or_else(String::new, |(taken, limit)| {
             match (taken.units(), limit.units()) {
                 (1.., 0) => "100".into(),
@@ -36,6 +37,12 @@ impl State {
             [taken, limit].map(|amount| amount.map_or_else(String::new, |amount| amount.to_string()));
         let detail = match detail {
             "" if limit.is_empty() => "it has no limit".into(),
+            "" if let Some(cap) = gauged.and_then(|it| it.cap_text()) => {
+                format!("{utilization}% of {cap} is spent ({used} of {limit})")
+            }
+            "" if gauged.is_some_and(|it| it.is_spend) => {
+                format!("{utilization}% is spent ({used} of {limit})")
+            }
             "" => format!("{utilization}% is taken ({used} of {limit})"),
             detail => detail.into(),
         };
@@ -78,6 +85,7 @@ impl State {
             used,
             limit,
             utilization,
+            cap: gauged.and_then(|it| it.cap()),
             // A resolve goes to those who were told that it fired.
             channels: fired.map_or(&alert.channels, |fired| &fired.channels).clone(),
             since: fired.map_or(now, |fired| fired.since),

@@ -6,7 +6,7 @@ use super::{Allowed, Permit};
 use crate::access::{ANONYMOUS, Permission, Permissions, Principal, PrincipalName, lacks, permission_denied};
 use crate::command::{AccessChange, Assignment};
 use crate::decide::access::{MAX_GRANTS, unknown_key};
-use crate::{Path, Rejection, refusal};
+use crate::{Name, Path, Rejection, refusal};
 
 impl Permit<'_> {
     pub(crate) fn access(self, change: &AccessChange) -> Allowed {
@@ -16,7 +16,7 @@ impl Permit<'_> {
                 self.pass_on(permissions.with(self.state.role(name).unwrap_or_default()), None)
             }
             AccessChange::CreateKey(key, role, scope) => {
-                self.pass_on(self.state.role(role).unwrap_or_default(), scope.as_ref())?;
+                self.pass_on_role(role, scope.as_ref())?;
                 self.hands_out(role, scope.as_ref())?;
                 self.name_key(&key.name)
             }
@@ -78,12 +78,16 @@ impl Permit<'_> {
     }
 
     fn administer(self, Assignment { principal, role, scope }: &Assignment) -> Allowed {
-        self.pass_on(self.state.role(role).unwrap_or_default(), scope.as_ref())?;
+        self.pass_on_role(role, scope.as_ref())?;
         match principal.as_str() {
             ANONYMOUS => self.top(Permission::Grants),
             _ if principal.is_key() => self.administered(principal).map(drop),
             _ => Ok(()),
         }
+    }
+
+    fn pass_on_role(self, role: &Name, scope: Option<&Path>) -> Allowed {
+        self.pass_on(self.state.granted_by(role, scope), scope)
     }
 
     /// Nobody grants more than they have.
@@ -130,9 +134,7 @@ impl Permit<'_> {
     fn take_over(self, name: &PrincipalName) -> Allowed {
         let mut grants =
             self.administered(name)?.into_iter().flat_map(|principal| self.state.grants_of(principal));
-        match grants
-            .all(|(scope, role)| self.pass_on(self.state.role(role).unwrap_or_default(), scope).is_ok())
-        {
+        match grants.all(|(scope, role)| self.pass_on_role(role, scope).is_ok()) {
             true => Ok(()),
             false => {
                 Err(permission_denied(format!("the key {name} has grants that the caller could not give")))

@@ -1,6 +1,6 @@
 //! Changes of limits that nobody asked for. They pass the same checks as those of a command.
 
-use super::place::Limits;
+use super::place::{Limits, tiers_may_exceed};
 use super::transfer::most;
 use super::{change_policy, guarantee, policy};
 use crate::access::Permission;
@@ -27,10 +27,11 @@ pub(crate) fn assign(cx: Context<'_>, scope: &Scope, resource: ResourceId, new: 
     set(Context { places_later: true, ..cx }, scope, resource, new)
 }
 
-/// A hidden limit caps the scope anyway. Only a share of a sum would be taken from others.
+/// The limit above caps the scope anyway. Only a share of a sum would be taken from others.
 fn may_exceed(state: &State, scope: &Scope, resource: ResourceId) -> bool {
-    state.rules(scope.id).child_policy != ChildPolicy::SumWithinParent
-        && is_limit_hidden(state, scope, resource)
+    let child_policy = state.rules(scope.id).child_policy;
+    tiers_may_exceed(state, child_policy)
+        || child_policy != ChildPolicy::SumWithinParent && is_limit_hidden(state, scope, resource)
 }
 
 /// Whether a principal that may put the rule of a scope may not read the limit above that scope.

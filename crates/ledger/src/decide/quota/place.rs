@@ -1,7 +1,7 @@
 //! How limits nest: what a limit may be, seen from those above and below it.
 //!
 //! A policy and a raise count, never an override: an override is for a while, and what lies above
-//! holds meanwhile anyway.
+//! holds meanwhile anyway. For the same reason, `each-within-parent` ignores a limit that a rule has assigned.
 
 use crate::decide::{Context, quota_name};
 use crate::tree::{ChildPolicy, PeriodLength};
@@ -23,7 +23,19 @@ enum Says {
     Nothing,
 }
 
+/// Whether a limit that a rule assigns may be higher than the limit above it.
+pub(crate) fn tiers_may_exceed(state: &State, rules: ChildPolicy) -> bool {
+    state.has(rules::UNNESTED_TIERS) && rules != ChildPolicy::SumWithinParent
+}
+
 impl<'a> Limits<'a> {
+    /// Whether the limit of a scope comes from its rule, and so need not fit the one above.
+    fn is_exempt(&self, scope: &Scope, rules: ChildPolicy) -> bool {
+        tiers_may_exceed(self.state, rules)
+            && self.state.is_assigned(scope.id, self.resource)
+            && self.replaced.iter().all(|(id, _)| *id != scope.id)
+    }
+
     fn policy<'s>(&self, scope: &'s Scope) -> Option<&'s Policy>
     where
         'a: 's,
@@ -176,7 +188,9 @@ impl<'a> Limits<'a> {
             (Says::Unlimited, _) => false,
             _ => true,
         };
-        if !rises && self.may_stay_over(scope) {
+        if !rises && self.may_stay_over(scope)
+            || self.is_exempt(scope, self.state.rules(above.id).child_policy)
+        {
             return Ok(());
         }
         let problem = match self.says(scope) {
@@ -193,7 +207,7 @@ impl<'a> Limits<'a> {
 
     /// Whether what lies below a limit fits it.
     fn check_below(&self, scope: &Scope, ceiling: Amount, rules: ChildPolicy) -> Result<(), Rejection> {
-        for (below, says) in self.nearest_below(scope.id) {
+        for (below, says) in self.nearest_below(scope.id).filter(|(below, _)| !self.is_exempt(below, rules)) {
             let problem = match says {
                 Says::Amount(limit) if limit > ceiling && self.compares(scope, below) => {
                     format!("of {ceiling} is under the {limit} of {}; lower that first", below.path)
@@ -237,7 +251,8 @@ impl<'a> Limits<'a> {
         if rules == ChildPolicy::Unchecked {
             return 0;
         }
-        let each = self.nearest_below(scope.id).map(|(below, says)| match says {
+        let compared = self.nearest_below(scope.id).filter(|(below, _)| !self.is_exempt(below, rules));
+        let each = compared.map(|(below, says)| match says {
             Says::Amount(limit) if self.compares(scope, below) => limit.units(),
             // Nothing is enough for it.
             Says::Unlimited => i128::MAX,

@@ -151,7 +151,7 @@ fn body(state: &State, event: &Event) -> String {
                 .map(|raised| format!("; {} at {} decimals", raised.name, raised.decimals))
                 .collect();
             let reopened = reopened_from_ms.map(|ms| format!("; request ids reopened from {}", time(ms)));
-            let tiers = if *monthly_tiers { "; tiers cost by the month" } else { "" };
+            let tiers = if *monthly_tiers { "; a new ledger" } else { "" };
             format!("cluster version {previous} → {version}{raised}{tiers}{}", reopened.unwrap_or_default())
         }
         Body::EpochStarted { epoch, id, cause } => format!("epoch {epoch} with the id {id}, by {cause:?}"),

@@ -19,6 +19,13 @@ pub fn show(state: &State, now: LogTime, arguments: &Arguments) -> Result<String
     match arguments.word(0)? {
         "deadline" => writeln!(output, "{}", deadline(state, now))?,
         "bookings" => output = over_time::bookings(state),
+        "upgrade" => {
+            let changes = query::changes_of_upgrade(state, value::version::NEWEST);
+            changes.iter().try_for_each(|change| writeln!(output, "{}: {}", change.subject, change.text))?;
+            if changes.is_empty() {
+                writeln!(output, "an upgrade changes nothing")?;
+            }
+        }
         "rules" => output = automation::rules(state),
         "explain" => {
             output = automation::explain(state, state.scope_at(&arguments.path(1)?).ok_or("no such scope")?);

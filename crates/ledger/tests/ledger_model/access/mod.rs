@@ -52,6 +52,14 @@ struct Run<'a> {
     tally: &'a mut Tally,
 }
 
+/// A denial uses up no key.
+fn is_denial(rejection: &Rejection) -> bool {
+    match rejection {
+        Rejection::PartFailed { rejection, .. } => is_denial(rejection),
+        _ => matches!(rejection, Rejection::Denied(_) | Rejection::Unbookable { .. } | Rejection::Locked(_)),
+    }
+}
+
 impl<'a> Run<'a> {
     fn new(tally: &'a mut Tally) -> Self {
         let mut run = Self {
@@ -145,7 +153,7 @@ impl<'a> Run<'a> {
             self.waiters.insert(hold, caller);
         }
         self.follow_queue(revision);
-        if is_recorded && !key.is_empty() {
+        if is_recorded && !key.is_empty() && !outcome.verdict.as_ref().is_err_and(|it| is_denial(it)) {
             self.keys.insert((caller.principal, key), (wish.clone(), outcome));
         }
         assert_eq!(grants(&self.state), self.oracle.grants, "{context}");

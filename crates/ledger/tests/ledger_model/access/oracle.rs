@@ -101,6 +101,12 @@ impl Oracle {
         }
     }
 
+    /// An `admin` has `own_limit` only at the top.
+    fn granted(&self, role: &str, scope: &str) -> Vec<&'static str> {
+        let is_withheld = |permission: &str| permission == "own_limit" && role == "admin" && scope != TOP;
+        self.role(role).iter().copied().filter(|permission| !is_withheld(permission)).collect()
+    }
+
     fn home_of(&self, name: &str) -> &str {
         self.keys.get(name).map_or(TOP, |key| key.home.as_str())
     }
@@ -121,7 +127,7 @@ impl Oracle {
     pub fn has(&self, caller: &Caller, permission: &str, path: &str) -> bool {
         self.roles_of(caller)
             .iter()
-            .any(|(role, top)| is_within(path, top) && self.role(role).contains(&permission))
+            .any(|(role, top)| is_within(path, top) && self.granted(role, top).contains(&permission))
     }
 
     pub fn sees(&self, caller: &Caller, path: &str) -> bool {
@@ -202,12 +208,12 @@ impl Oracle {
             }
             Wish::Compact => has("cluster", TOP),
             Wish::CreateKey(Grant { principal, role, scope }, ..) => {
-                gives(self.role(role), scope)
+                gives(&self.granted(role, scope), scope)
                     && has("grants", principal.split_once('@').map_or(TOP, |(_, at)| at))
             }
             Wish::RotateKey(key, ..) | Wish::RevokeKey(key) => {
                 let mut grants = self.grants.iter().filter(|(principal, ..)| principal == key);
-                administers(key) && grants.all(|(_, role, scope)| gives(self.role(role), scope))
+                administers(key) && grants.all(|(_, role, scope)| gives(&self.granted(role, scope), scope))
             }
             Wish::Revoke(grant)
                 if grant.principal == caller.principal
@@ -218,7 +224,7 @@ impl Oracle {
             }
             Wish::Grant(Grant { principal, role, scope })
             | Wish::Revoke(Grant { principal, role, scope }) => {
-                gives(self.role(role), scope)
+                gives(&self.granted(role, scope), scope)
                     && if is_key(principal) {
                         administers(principal)
                     } else {

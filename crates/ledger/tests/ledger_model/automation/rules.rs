@@ -106,9 +106,9 @@ impl World<'_> {
                 _ => {}
             }
         }
-        if self.run.state.version() >= 14 {
-            // Limits below give way, and one that is over its parent's may stay so.
-            return (0, self.nodes[path].limits.get(resource).map_or(most, |own| most.max(*own)));
+        if self.run.state.version() >= 17 {
+            // Limits below give way, and the limit above binds anyway.
+            return (0, u64::MAX);
         }
         (least, most)
     }

@@ -2,6 +2,7 @@
 
 use quorate_codec::access::encode_hash;
 use quorate_ledger::command::{Action, UpgradeCluster};
+use quorate_ledger::query::{UpgradeChange, changes_of_upgrade};
 use quorate_ledger::value::version::{NEWEST, OLDEST, OLDEST_SERVED, Version};
 use quorate_ledger::{Malformed, Outcome, RequestId, Revision};
 use quorate_node::{Error, ErrorKind, Times};
@@ -52,8 +53,7 @@ impl Service {
         };
         raised.await.map_err(|failure| {
                 let problem = format!(
-                    "the cluster is formed, but may still be at version {OLDEST} ({}); run: quorate cluster upgrade; \
-                     for the 9 decimals of a new ledger then: quorate resource update",
+                    "the cluster is formed, but may still be at version {OLDEST} ({}); run: quorate cluster upgrade",
                     failure.detail(usize::MAX).message
                 );
                 Error::new(ErrorKind::Unavailable, problem)
@@ -71,6 +71,21 @@ impl Service {
             })?;
         }
         Ok(v1::InitializeResponse { members, cluster_version: version })
+    }
+
+    pub(in crate::service) async fn list_upgrade_changes(
+        &self,
+        caller: &Caller,
+        request: v1::ListUpgradeChangesRequest,
+    ) -> Result<v1::ListUpgradeChangesResponse, Failure> {
+        let version = supported("version", request.version)?.unwrap_or(NEWEST);
+        let state = self.view(caller, request.read).await?;
+        let (previous_version, revision) = (state.version(), state.revision());
+        check_not_lowered(previous_version, version)?;
+        let encode =
+            |change: UpgradeChange| v1::UpgradeChange { subject: change.subject.into(), text: change.text };
+        let changes = changes_of_upgrade(&state, version).into_iter().map(encode).collect();
+        Ok(v1::ListUpgradeChangesResponse { previous_version, version, changes, revision })
     }
 
     pub(in crate::service) async fn upgrade_cluster(
@@ -91,11 +106,7 @@ impl Service {
             let state = self.node.state();
             (state.version(), state.revision())
         };
-        if version < previous_version {
-            let problem =
-                format!("the cluster is at version {previous_version}, and a version is never lowered");
-            return Err(Error::new(ErrorKind::Refused, problem).into());
-        }
+        check_not_lowered(previous_version, version)?;
         if version > previous_version {
             check_members(&self.node.status(false).await.nodes, version)?;
         }
@@ -144,6 +155,16 @@ fn supported(field: &str, version: u32) -> Result<Option<Version>, Malformed> {
             Err(Malformed::new(field, format!("is {version}; this node serves {OLDEST_SERVED} to {NEWEST}")))
         }
     }
+}
+
+fn check_not_lowered(present: Version, wanted: Version) -> Result<(), Error> {
+    if wanted >= present {
+        return Ok(());
+    }
+    Err(Error::new(
+        ErrorKind::Refused,
+        format!("the cluster is at version {present}, and a version is never lowered"),
+    ))
 }
 
 /// `None` for a node that does not answer.

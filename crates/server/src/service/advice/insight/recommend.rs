@@ -295,6 +295,10 @@ impl Service {
         rank(&mut all);
         let mut priced = Vec::new();
         for (mut advice, mut saving) in all {
+            if advice.monthly_saving.is_some() {
+                priced.push(advice);
+                continue;
+            }
             if let Some(worth) = saving.filter(|worth| *worth > Decimal::ZERO) {
                 saving = Some(if advice.hold_ids.is_empty() {
                     // A limit that admits the same requests leaves their cost as it is.

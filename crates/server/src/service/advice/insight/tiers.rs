@@ -1,4 +1,4 @@
-//! The cheapest tier that fits a scope. A tier is a template with a limit on `cost_usd`, which is its price.
+//! The cheapest tier that fits a scope. A tier is a template with a price, or else with a limit on `cost_usd`.
 
 use std::collections::BTreeMap;
 use std::sync::Arc;
@@ -42,6 +42,9 @@ pub(super) struct Tiers {
 impl Tiers {
     pub(super) fn of(state: &State, survey: &Survey) -> Self {
         let tier = |template: &Arc<Template>| {
+            if let Some(price) = template.price() {
+                return Some(Tier { template: Arc::clone(template), price });
+            }
             let (_, policy) =
                 template.quotas.iter().find(|(id, _)| state.resource(*id).name.as_str() == COST)?;
             let limit = policy.effective()?.number();
@@ -124,7 +127,9 @@ impl Tiers {
         for (at, (tier, verdict)) in self.all.iter().zip(&fit.verdicts).enumerate() {
             let name = &tier.template.name;
             let checked = verdict.clone().and_then(|facts| {
-                present.map_or(Ok(()), |own| is_comparable(&self.all[own].template, &tier.template))?;
+                present.map_or(Ok(()), |own| {
+                    is_comparable(place.state, &self.all[own].template, &tier.template)
+                })?;
                 keeps_safeguards(place, &tier.template)?;
                 nests(place, &tier.template).map(|()| facts)
             });
@@ -135,7 +140,8 @@ impl Tiers {
                     continue;
                 }
             };
-            evidence.push(format!("{name} costs up to {} a month", number::write(tier.price)));
+            let costs = if tier.template.price().is_some() { "costs" } else { "costs up to" };
+            evidence.push(format!("{name} {costs} {} a month", number::write(tier.price)));
             evidence.extend(refusals.pop());
             evidence
                 .extend((fit.hours < WEEK_HOURS).then(|| "the history is shorter than a week".to_owned()));
@@ -144,7 +150,11 @@ impl Tiers {
                 evidence.extend(tier.template.quotas.iter().find_map(|(id, _)| place.leaves_rule(*id)));
             }
             let verb = if present == Some(at) { "keep" } else { "put" };
+            // Only a lower price saves money. A lower limit admits the same requests.
+            let prices =
+                present.and_then(|present| self.all[present].template.price()).zip(tier.template.price());
             let advice = v1::Recommendation {
+                monthly_saving: prices.map(|(old, new)| number::write(old - new)),
                 kind: v1::RecommendationKind::Tier.into(),
                 scope: path.to_string(),
                 summary: format!("{verb} {path} on {name}, the cheapest tier that fits"),
@@ -157,7 +167,7 @@ impl Tiers {
             };
             return Ok((advice, present.map(|present| self.all[present].price - tier.price)));
         }
-        refusals.push(format!("no tier fits; a tier is a template with a limit on {COST}"));
+        refusals.push(format!("no tier fits; a tier is a template whose description ends like \"$30 a month\", or that limits {COST}"));
         Err(refusals)
     }
 }
@@ -173,9 +183,12 @@ fn exceeded_cap(demand: &Demand<'_>, policy: &Policy) -> Option<String> {
 }
 
 /// Tiers of one product share a resource besides their cost, or limit nothing else.
-fn is_comparable(present: &Template, other: &Template) -> Result<(), String> {
-    let shared = present.quotas.iter().filter(|(id, _)| other.policy(*id).is_some()).count();
-    if shared > 1 || present.quotas.len().max(other.quotas.len()) == 1 {
+fn is_comparable(state: &State, present: &Template, other: &Template) -> Result<(), String> {
+    let limited = |tier: &Template| -> Vec<_> {
+        tier.quotas.iter().map(|(id, _)| *id).filter(|id| state.resource(*id).name.as_str() != COST).collect()
+    };
+    let (own, others) = (limited(present), limited(other));
+    if own.iter().any(|id| others.contains(id)) || own.is_empty() && others.is_empty() {
         return Ok(());
     }
     Err(format!("it limits other resources than {}", present.name))
