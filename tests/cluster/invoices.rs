@@ -4,10 +4,8 @@ use serde_json::json;
 
 use crate::command_line::Shell;
 use crate::files::{apply, policy, save};
-use crate::harness::Cluster;
+use crate::harness::{Cluster, Settings};
 use crate::imports::single;
-
-const REQUIRE: &str = "quorate price require";
 
 async fn run_all(shell: &Shell, commands: &[&str]) {
     for words in commands {
@@ -37,8 +35,7 @@ async fn import(shell: &Shell, text: &str, flags: &str) -> (u64, String) {
     let finished = shell.run(&format!("price import -f {file}{flags} --timeout 5m --output json")).await;
     assert_eq!(finished.code, Some(0), "{finished:?}");
     let answer: serde_json::Value = serde_json::from_str(&finished.stdout).expect("JSON");
-    let notes: String = finished.stderr.split_inclusive('\n').filter(|it| !it.contains(REQUIRE)).collect();
-    (answer["changed"].as_u64().expect("a count"), notes.replace(&format!("note: {file}: "), ""))
+    (answer["changed"].as_u64().expect("a count"), finished.stderr.replace(&format!("note: {file}: "), ""))
 }
 
 async fn amounts(shell: &Shell, model: &str) -> serde_json::Value {
@@ -116,22 +113,41 @@ async fn a_required_price_rejects_an_unknown_model_until_it_is_turned_off() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
-async fn an_import_tells_when_an_unlisted_model_is_free() {
+async fn after_an_import_an_unlisted_model_is_refused_with_the_command_that_prices_it() {
     let (_cluster, shell) = with_tokens().await;
-    let free = async |rows: &str| {
-        let file = save(&shell, "p.csv", format!("model,input,output\n{rows}"));
-        let finished = shell.run(&format!("price import -f {file} --per million --scope o/a")).await;
-        assert_eq!(finished.code, Some(0), "{finished:?}");
-        let note = finished.stderr.lines().find(|line| line.contains(REQUIRE)).unwrap_or_default();
-        ["input_tokens", "output_tokens"].map(|resource| note.contains(resource))
-    };
-    assert_eq!(free("large,2,10").await, [true, true]);
-    run_all(&shell, &["price require input_tokens --scope o", "price set output_tokens 1 --scope o/b"]).await;
-    assert_eq!(free("large,2,10").await, [false, true]);
-    shell.answer("price require input_tokens --scope o --off").await;
-    assert_eq!(free("large,2,10\n,,20").await, [true, false]);
-    assert_eq!(free("large,inherit,10").await, [false, false]);
-    assert_eq!(free("large,,10\n,,inherit").await, [false, true]);
+    import(&shell, "model,input,output\nlarge,2,10\n", " --per million --scope o").await;
+    let (call, command) = (
+        "consume o/a:input_tokens=1000000 --label model=new",
+        "price set input_tokens PRICE --per million --label model=new --scope o",
+    );
+    shell.failure(call, 4, &[command]).await;
+    assert_eq!(shell.json(&format!("{call} --cost 7")).await["charged"], "7");
+    shell.answer(&command.replace("PRICE", "3")).await;
+    assert_eq!(shell.json(call).await["charged"], "3");
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn an_upgrade_lists_the_prices_that_will_refuse_and_its_preview_changes_nothing() {
+    let cluster = Cluster::start(Settings::default()).await.formed_at(16).await;
+    let shell = Shell::new(&cluster);
+    assert!(shell.answer("cluster upgrade --preview").await.lines().all(|line| !line.contains("prices:")));
+    let unlisted = "consume o:api_calls=1 --label model=new";
+    let set_up = [
+        "scope create o",
+        "quota set o api_calls unlimited",
+        "price set api_calls 1 --label model=m --scope o",
+    ];
+    run_all(&shell, &set_up).await;
+    assert!(shell.answer("cluster upgrade --preview").await.contains("api_calls in o"));
+    shell.answer(unlisted).await;
+
+    let upgraded = shell.run("cluster upgrade").await;
+    assert!(
+        upgraded.stderr.contains("api_calls in o") && upgraded.stdout.contains("upgraded"),
+        "{upgraded:?}"
+    );
+    shell.failure(unlisted, 4, &["requires a price"]).await;
+    assert!(shell.answer("cluster upgrade --preview").await.starts_with("nothing to change"));
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -27,7 +27,6 @@ scenario(
     await sees(dialog.getByRole("alert"), "list.csv:2: Input: the price has no unit");
     await fill(dialog, { "Default unit (--per)": "million" });
     await sees(dialog, "The file has 300 prices", "ignored columns: Notes", "(model=m-0): $0.50 per million");
-    await sees(dialog, "all prices of input_tokens have labels", "quorate price require");
     assert.deepEqual(await violations(page), []);
     const command = await card(page, "Equivalent command").locator("pre").innerText();
     await confirm(page, "Import");

@@ -99,7 +99,7 @@ pub(crate) fn decode_closed(message: &v1::InvoicesClosed) -> Result<Body, Corrup
     Ok(Body::Invoice(Box::new(InvoiceEvent::Closed { path, statements, next: message.next_cursor })))
 }
 
-fn encode_sums(MonthSums { window, lines, credits }: &MonthSums) -> v1::Statement {
+fn encode_sums(MonthSums { window, lines, credits, discounts }: &MonthSums) -> v1::Statement {
     let line = |(article, size): &(Article, Size)| v1::StatementLine {
         resource: or_empty(article.resource.as_ref()),
         labels: encode_labels(&article.labels),
@@ -111,7 +111,16 @@ fn encode_sums(MonthSums { window, lines, credits }: &MonthSums) -> v1::Statemen
         adjusts: or_empty(article.adjusts),
     };
     let (lines, credits_applied) = (lines.iter().map(line).collect(), credits.to_string());
-    v1::Statement { start_ms: window.start, end_ms: window.end, lines, credits_applied, ..Default::default() }
+    let payments = if discounts.is_zero() { String::new() } else { (*credits - *discounts).to_string() };
+    v1::Statement {
+        start_ms: window.start,
+        end_ms: window.end,
+        lines,
+        credits_applied,
+        discounts: encode_sum(*discounts),
+        payments,
+        ..Default::default()
+    }
 }
 
 fn decode_sums(message: &v1::Statement) -> Result<MonthSums, Corrupt> {
@@ -131,6 +140,7 @@ fn decode_sums(message: &v1::Statement) -> Result<MonthSums, Corrupt> {
         window,
         lines: each(&message.lines, line)?,
         credits: decode_signed(&message.credits_applied)?,
+        discounts: decode_signed(&message.discounts)?,
     })
 }
 

@@ -184,7 +184,7 @@ class AsyncClient:
     async def consume(
         self, *lines: Line, force: bool = False, cost: Amount | None = None, **tags: Unpack[Tags]
     ) -> v1.ConsumeResponse:
-        """Spends budgets, and leaves no hold. Under a markup, the reported `cost` replaces the prices."""
+        """Spends budgets, and leaves no hold. The reported `cost` is charged without prices, or under a markup."""
         request = v1.ConsumeRequest(lines=encode(v1.HoldAmount, lines), force=force, cost=encode_cost(cost), **tags)
         return await self.call(rpc.Ledger.Consume, request)
 

@@ -104,6 +104,7 @@ pub(super) fn encode(row: &BookRow) -> storage::BookRow {
             start_ms: it.window.start,
             end_ms: it.window.end,
             credits: encode_sum(it.credits),
+            discounts: encode_sum(it.discounts),
             lines: it.lines().into(),
         }),
     };
@@ -174,7 +175,9 @@ pub(super) fn decode(row: storage::BookRow) -> Result<BookRow, Corrupt> {
         Message::Month(it) => {
             let month = charge::decode_month(&Month(row.resource_id).to_string())?;
             let window = Window { start: it.start_ms, end: it.end_ms };
-            let sums = OpenMonth::parse(window, charge::decode_signed(&it.credits)?, &it.lines);
+            let (credits, discounts) =
+                (charge::decode_signed(&it.credits)?, charge::decode_signed(&it.discounts)?);
+            let sums = OpenMonth::parse(window, credits, discounts, &it.lines);
             BookRow::Month((scope, month), sums.ok_or_else(|| Corrupt::new(WHAT, "a month is malformed"))?)
         }
     })

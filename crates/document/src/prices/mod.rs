@@ -1,7 +1,6 @@
 //! A price list: a CSV, or LiteLLM's price file.
 
 mod columns;
-mod fallback;
 mod litellm;
 mod remarks;
 mod table;
@@ -11,7 +10,6 @@ use std::collections::BTreeMap;
 
 use quorate_proto::v1;
 
-pub use self::fallback::free_warning;
 use self::unit::{Per, rounding_warning};
 use crate::problem::Position;
 use crate::sheet::ColumnArgs;

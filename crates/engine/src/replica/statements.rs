@@ -116,6 +116,7 @@ mod tests {
                 window: month.window(None),
                 lines: Default::default(),
                 credits: Default::default(),
+                discounts: Default::default(),
             },
             carried_in: Default::default(),
             previous: head.hash,

@@ -77,6 +77,11 @@ impl SetPrice {
         })
     }
 
+    /// Whether it declares a price required or optional.
+    pub fn is_requirement(&self) -> bool {
+        !self.is_markup() && self.entry.as_ref().is_some_and(Labels::is_empty)
+    }
+
     pub fn is_markup(&self) -> bool {
         self.resource.as_str() == COST
     }

@@ -4,6 +4,7 @@ use quorate_base::reason;
 
 use super::admission::charge::touched_by_policy;
 use super::admission::overflow;
+use super::price::command_to_price;
 use super::quota::existing;
 use super::{Context, Decided, find, unchanged};
 use crate::access::{Identity, Permission};
@@ -13,7 +14,8 @@ use crate::money::{COST, Credit, CreditKind, CreditTerms, MAX_OPEN, Phase, State
 use crate::outcome::Rejection;
 use crate::value::{MAX_UNITS, time_text};
 use crate::{
-    Amount, Body, Decision, Place, ResourceId, ResourceKind, Scope, ScopeId, malformed, refusal, rules,
+    Amount, Body, Decision, Labels, Place, ResourceId, ResourceKind, Scope, ScopeId, malformed, refusal,
+    rules,
 };
 
 pub(crate) fn add(cx: Context<'_>, command: &AddCredit, is_discount: bool) -> Decided {
@@ -74,6 +76,9 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit, is_discount: bool) -> De
             ),
         ));
     }
+    if kind == CreditKind::Payment && !cx.state.is_cost(resource) && cx.state.has(rules::USABLE_PACKS) {
+        check_pack(cx, (scope.id, resource))?;
+    }
     if let Some(until) = command.until.filter(|until| *until <= cx.now) {
         return Err(malformed("until_ms", format!("is past: {}", time_text(until))));
     }
@@ -88,6 +93,37 @@ pub(crate) fn add(cx: Context<'_>, command: &AddCredit, is_discount: bool) -> De
         return Err(overflow::uncountable(cx.state, (scope.id, resource)));
     }
     Ok(decision(cx, scope, resource, terms, CreditChange::Added))
+}
+
+/// Refuses a pack of units that its customer could not use, or would pay for twice.
+fn check_pack(
+    Context { state, now, .. }: Context<'_>,
+    place @ (scope, units): Place,
+) -> Result<(), Rejection> {
+    let (path, name) = (&state.scope(scope).path, &state.resource(units).name);
+    if !state.is_ever_priced(place, now) {
+        if !state.has_markup(scope, now) {
+            return Ok(());
+        }
+        let command = command_to_price(state, place, &Labels::default());
+        let problem = format!(
+            "{path} is under a markup, so a pack of {name} needs the price at which it pays; set one: {command}"
+        );
+        return Err(refusal(reason::PRICE_REQUIRED, problem));
+    }
+    let is_prepaid = |above: &Scope| {
+        state.money.customer_of(&state.tree, above.id).is_some()
+            && state.tree.last_resource(COST).is_some_and(|cost| state.has_zero_limit((above.id, cost)))
+    };
+    let accrues = |capacity| state.tariff().price(scope, capacity, units, now).is_some();
+    if state.path_up(scope).any(is_prepaid) && state.priced_through(units).into_iter().any(accrues) {
+        let problem = format!(
+            "{path} is prepaid, so jobs that accrue {name} need a balance of {COST}; sell a credit of {COST} instead, \
+             or raise that limit"
+        );
+        return Err(refusal(reason::PACK_UNUSABLE, problem));
+    }
+    Ok(())
 }
 
 /// Only the seller, which has `credits` above the customer, can issue a payment.

@@ -4,7 +4,7 @@ use quorate_base::reason;
 
 use super::admission::{Step, overflow};
 use super::lines::check_known;
-use super::{Context, Decided, quota_name};
+use super::{Context, Decided, legacy, quota_name};
 use crate::command::SetPrice;
 use crate::event::PriceListed;
 use crate::money::{
@@ -12,7 +12,10 @@ use crate::money::{
 };
 use crate::outcome::precondition_failed;
 use crate::value::time_text;
-use crate::{Amount, Body, Decision, Malformed, Rejection, ResourceKind, Scope, refusal};
+use crate::{
+    Amount, Body, Decision, Labels, Malformed, Place, Rejection, Resource, ResourceKind, Scope, State,
+    refusal, rules,
+};
 
 /// Most quotas with a limit of 0 that are named.
 const MOST_NAMED: usize = 16;
@@ -116,16 +119,47 @@ pub(super) fn check_priced(
             && (cx.state.lacks_price(*scope, *resource, &labels, step.used_at.unwrap_or(cx.now))
                 || step.used_at.is_some() && cx.state.lacks_price(*scope, *resource, &labels, cx.now))
     });
-    let mut violations = Vec::new();
-    for (scope, resource, _) in unpriced {
-        let (name, path) = (&cx.state.resource(*resource).name, &cx.state.scope(*scope).path);
-        let request = if labels.is_empty() { "a request without labels".to_owned() } else { labels.text() };
-        let or_cost = if cx.state.has_markup(*scope, cx.now) { "give --cost, or " } else { "" };
-        violations.push(format!(
-            "{name} requires a price, and has none at {path} for {request}; {or_cost}see: quorate price list {name}"
-        ));
+    let unpriced: Vec<Place> = unpriced.map(|&(scope, resource, _)| (scope, resource)).collect();
+    if unpriced.is_empty() {
+        return Ok(());
     }
-    if violations.is_empty() { Ok(()) } else { Err(precondition_failed(reason::PRICE_REQUIRED, violations)) }
+    if !cx.state.has(rules::UNLISTED_LABELS_REFUSED) {
+        return Err(legacy::price_required(cx, &unpriced, &labels));
+    }
+    Err(price_required(cx.state, &unpriced, &labels))
+}
+
+pub(super) fn price_required(state: &State, unpriced: &[Place], labels: &Labels) -> Rejection {
+    let violation = |&place @ (scope, resource): &Place| {
+        let (name, path) = (&state.resource(resource).name, &state.scope(scope).path);
+        let request = if labels.is_empty() { "a request without labels".to_owned() } else { labels.text() };
+        let command = command_to_price(state, place, labels);
+        format!(
+            "{name} requires a price, and has none at {path} for {request}; set one (0 is free): {command}"
+        )
+    };
+    precondition_failed(reason::PRICE_REQUIRED, unpriced.iter().map(violation).collect())
+}
+
+/// The command that sets a price for a request, beside the nearest prices of its resource.
+pub(super) fn command_to_price(state: &State, (scope, resource): Place, labels: &Labels) -> String {
+    let Resource { name, unit, .. } = state.resource(resource);
+    let mut command = format!("quorate price set {name} PRICE");
+    if &**unit == "token" || name.as_str().ends_with("tokens") {
+        command += " --per million";
+    }
+    let selecting = state.money.pricing_labels(&state.tree, scope, resource, || labels.clone());
+    for (key, value) in selecting.iter().filter(|(_, value)| !value.is_empty()) {
+        // The caller chooses the value, and an operator pastes the command into a shell.
+        let is_plain = value.chars().all(|it| it.is_ascii_alphanumeric() || "-_./:@+".contains(it));
+        let value = if is_plain { value.to_owned() } else { format!("'{}'", value.replace('\'', r"'\''")) };
+        command += &format!(" --label {key}={value}");
+    }
+    let has_prices = |above: &&Scope| state.money.prices_at(above.id).any(|key| key.resource == resource);
+    if let Some(Scope { path, .. }) = state.path_up(scope).find(has_prices) {
+        command += &format!(" --scope {path}");
+    }
+    command
 }
 
 pub(crate) fn check_form(cx: Context<'_>, command: &SetPrice, key: PriceKey) -> Result<(), Malformed> {

@@ -1,22 +1,23 @@
-//! Reported cost: under a markup it becomes a direct line of `cost_usd`, and the other lines have no price.
+//! Reported cost: if a call pays it, it becomes a direct line of `cost_usd`, and the other lines have no price.
 
 use std::sync::Arc;
 
 use quorate_base::reason;
 use rust_decimal::Decimal;
 
-use super::Context;
 use super::admission::overflow::uncountable;
 use super::lines::Found;
+use super::price::price_required;
+use super::{Context, legacy};
 use crate::command::Settlement;
 use crate::hold::Tags;
 use crate::money::{COST, Costing, Credit, CreditKind, Phase, Reported};
-use crate::{HoldId, LogTime, Rejection, ResourceKind, State, malformed, refusal, rules};
+use crate::{HoldId, Labels, LogTime, Place, Rejection, ResourceKind, State, malformed, refusal, rules};
 
-/// Adds the line of a cost, if a markup applies. That of a `hold` outlives its end, and a move of the scope.
+/// Adds the line of a cost, unless the call pays list prices. `hold` is the hold whose actual use the call commits.
 #[inline]
 pub(super) fn add_line(
-    Context { state, now, .. }: Context<'_>,
+    cx @ Context { state, .. }: Context<'_>,
     lines: &mut Vec<Found<'_>>,
     cost: Option<&Decimal>,
     tags: Option<&Arc<Tags>>,
@@ -29,19 +30,14 @@ pub(super) fn add_line(
     }
     let Some(resource) = state.tree.last_resource(COST) else { return Ok(None) };
     let place = (lines[0].scope.id, resource);
-    let held = || state.money.markups().get(&hold?).copied();
-    let Some(markup) = state.money.markup_at(&state.tree, place, time).or_else(held) else { return Ok(None) };
-    let has_list_price = |line: &Found<'_>| {
-        let labels = Costing::labels_of(tags);
-        state.tariff_for(&labels).price(line.scope.id, line.resource, resource, time).is_some()
+    let labels = Costing::labels_of(tags);
+    let call = Call { lines, labels: &labels, place, hold, time };
+    let markup = if state.has(rules::REPORTED_COST_BY_DEFAULT) {
+        call.markup(cx)?
+    } else {
+        legacy::markup_of_call(cx, call)
     };
-    if state.has(rules::PACKS_BEFORE_MARKUPS)
-        && lines.iter().any(|line| draws_pack(state, line, now))
-        && lines.iter().all(has_list_price)
-        && held().is_none()
-    {
-        return Ok(None);
-    }
+    let Some(markup) = markup else { return Ok(None) };
     let (reported, zero) = (Reported { base, markup }, state.zero(resource));
     let amount = reported.units(zero.scale()).and_then(|units| zero.of_units(units));
     let amount = amount.ok_or_else(|| uncountable(state, place))?;
@@ -51,8 +47,52 @@ pub(super) fn add_line(
     Ok(Some(Box::new(reported)))
 }
 
+/// A request that reports its cost.
+#[derive(Clone, Copy)]
+pub(super) struct Call<'a> {
+    pub(super) lines: &'a [Found<'a>],
+    pub(super) labels: &'a Labels,
+    /// The account of `cost_usd` that it charges.
+    pub(super) place: Place,
+    pub(super) hold: Option<HoldId>,
+    pub(super) time: LogTime,
+}
+
+impl Call<'_> {
+    /// The markup with which it pays its reported cost, or `None` if it pays list prices.
+    fn markup(self, Context { state, now, .. }: Context<'_>) -> Result<Option<Decimal>, Rejection> {
+        let Self { lines, labels, place, hold, time } = self;
+        let markup = state.money.markup_at(&state.tree, place, time);
+        // A hold keeps its markup through its expiry, and through a move of its scope.
+        if let Some(&held) = hold.and_then(|id| state.money.markups().get(&id)) {
+            return Ok(Some(markup.unwrap_or(held)));
+        }
+        let has_pack = lines.iter().any(|line| draws_pack(state, line, now));
+        if markup.is_some() && !has_pack {
+            return Ok(markup);
+        }
+        let has_price = |line: &Found<'_>| {
+            state.tariff_for(labels).price(place.0, line.resource, place.1, time).is_some()
+        };
+        let lacks_price = |line: &&Found<'_>| match markup {
+            Some(_) => !has_price(line),
+            None => state.lacks_price(place.0, line.resource, labels, time),
+        };
+        let used = lines.iter().filter(|line| !line.amount.is_zero());
+        let unpriced: Vec<Place> = used.filter(lacks_price).map(|line| (place.0, line.resource)).collect();
+        if unpriced.is_empty() && (has_pack || lines.iter().any(has_price)) {
+            return Ok(None);
+        }
+        // Actual use is never refused. It pays its reported cost, and leaves the pack as it is.
+        if has_pack && hold.is_none() {
+            return Err(price_required(state, &unpriced, labels));
+        }
+        Ok(Some(markup.unwrap_or(Decimal::ZERO)))
+    }
+}
+
 /// A pack pays units at their list price. Beside a reported cost, `evolve` draws none.
-fn draws_pack(state: &State, line: &Found<'_>, now: LogTime) -> bool {
+pub(super) fn draws_pack(state: &State, line: &Found<'_>, now: LogTime) -> bool {
     let is_pack =
         |it: &Credit| it.terms.kind == CreditKind::Payment && it.phase != Phase::Pending && it.unspent() > 0;
     !state.is_cost(line.resource)

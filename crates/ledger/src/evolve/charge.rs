@@ -203,6 +203,8 @@ impl State {
         spent_at: LogTime,
     ) -> Option<Posting> {
         let (now, used_at) = (metering.at, metering.used_at.unwrap_or(spent_at));
+        let spent_at =
+            self.quota_at(place).and_then(|quota| metering.at_quota(quota).spent_at).unwrap_or(spent_at);
         let windows = |state: &Self| -> Vec<_> {
             state
                 .quota_at(place)

@@ -7,7 +7,7 @@ use crate::money::{
 use crate::state::RowKey;
 use crate::tree::{Resource, ResourceKind, places_at};
 use crate::value::{Month, Sum};
-use crate::{ScopeId, State};
+use crate::{ScopeId, State, rules};
 
 impl State {
     pub(super) fn fold_invoice(&mut self, event: &InvoiceEvent) {
@@ -114,7 +114,12 @@ impl State {
     /// A discount counts at once. A carry leaves the month into which it was carried, and returns as it is spent.
     pub(super) fn state_credit(&mut self, customer: ScopeId, kind: CreditKind, amount: Sum) {
         match kind {
-            CreditKind::Discount => self.apply_credit(self.current_month(customer), amount),
+            CreditKind::Discount => {
+                self.apply_credit(self.current_month(customer), amount);
+                if self.has(rules::STATED_DISCOUNTS) {
+                    self.state_discount(self.current_month(customer), amount);
+                }
+            }
             CreditKind::Carry => {
                 let first =
                     self.money.customer(&self.tree, customer).map(|it| Billed { customer, month: it.next });
@@ -122,6 +127,33 @@ impl State {
             }
             CreditKind::Plain | CreditKind::Payment | CreditKind::Allotment => {}
         }
+    }
+
+    fn state_discount(&mut self, billed: Option<Billed>, amount: Sum) {
+        if !amount.is_zero()
+            && let Some((sums, _)) = billed.and_then(|billed| self.open_month(billed, false))
+        {
+            sums.discounts += amount;
+        }
+    }
+
+    /// At the upgrade to version 17: finds the discounts that open months have among their credits.
+    pub(super) fn state_earlier_discounts(&mut self) {
+        let mut given = Vec::new();
+        for (customer, resource) in self.money.wallets() {
+            let Some(Customer { zone, next, .. }) = self.money.customer(&self.tree, customer) else {
+                continue;
+            };
+            for credit in
+                self.credits(customer, resource).iter().filter(|it| it.terms.kind == CreditKind::Discount)
+            {
+                let month = Month::at(credit.terms.from, zone.as_ref());
+                if month >= next {
+                    given.push((Billed { customer, month }, self.sum(resource, credit.spent)));
+                }
+            }
+        }
+        given.into_iter().for_each(|(billed, amount)| self.state_discount(Some(billed), amount));
     }
 
     /// A credit has paid debt, or was refilled by its refund.

@@ -14,12 +14,21 @@ pub(crate) const MAX_ENTRIES: usize = 16_384;
 /// Most combinations of label keys in one list: a spend makes one lookup for each.
 pub(crate) const MAX_SHAPES: usize = 16;
 
-/// The prices for requests with some labels. Without labels it is a requirement instead: while its step has an amount,
-/// unpriced requests are rejected.
+/// The prices for requests with some labels. Without labels it says whether a price is required, by a step with
+/// an amount, or optional.
 #[derive(Debug, Clone, PartialEq, Eq)]
 pub struct PriceEntry {
     pub labels: Labels,
     pub steps: Vec<PriceStep>,
+}
+
+impl PriceEntry {
+    /// The start of its first price and the end of its last one.
+    fn span(&self) -> Option<(LogTime, LogTime)> {
+        let first = self.steps.iter().find(|step| step.amount.is_some())?;
+        let last = self.steps.iter().rposition(|step| step.amount.is_some())?;
+        Some((first.from, self.steps.get(last + 1).map_or(LogTime::MAX, |step| step.from)))
+    }
 }
 
 /// The entries with the same label keys, by their values.
@@ -49,13 +58,12 @@ impl Shape {
             .collect()
     }
 
-    fn index_rival(&mut self, position: usize, PriceEntry { labels, steps }: &PriceEntry, is_present: bool) {
-        if !self.is_rival_of(labels) {
+    fn index_rival(&mut self, position: usize, entry: &PriceEntry, is_present: bool) {
+        if !self.is_rival_of(&entry.labels) {
             return;
         }
-        let last_priced = steps.iter().rposition(|step| step.amount.is_some());
-        let end = last_priced.map_or(0, |last| steps.get(last + 1).map_or(LogTime::MAX, |step| step.from));
-        let key = (self.project(|key| labels.get(key)), end, position);
+        let end = entry.span().map_or(0, |(_, end)| end);
+        let key = (self.project(|key| entry.labels.get(key)), end, position);
         if is_present {
             self.rivals.insert(key);
         } else {
@@ -83,9 +91,18 @@ pub(crate) struct PriceList {
     pub(crate) entries: Vec<PriceEntry>,
     /// Most labels first.
     shapes: Vec<Shape>,
+    /// The spans of the entries with labels, each with its position, so that no request scans the list.
+    starts: BTreeSet<(LogTime, usize)>,
+    ends: BTreeSet<(LogTime, usize)>,
 }
 
 impl PriceList {
+    /// Whether a time lies between the start of its first price by label and the end of its last one.
+    pub(crate) fn prices_by_label(&self, time: LogTime) -> bool {
+        self.starts.first().is_some_and(|(start, _)| *start <= time)
+            && self.ends.last().is_some_and(|(end, _)| time < *end)
+    }
+
     pub(crate) fn position(&self, labels: &Labels) -> Option<usize> {
         self.shapes.iter().find(|shape| shape.is_of(labels))?.find(labels)
     }
@@ -123,6 +140,18 @@ impl PriceList {
     fn index(&mut self, position: usize, is_present: bool) {
         for shape in &mut self.shapes {
             shape.index_rival(position, &self.entries[position], is_present);
+        }
+        let entry = &self.entries[position];
+        if !entry.labels.is_empty()
+            && let Some((start, end)) = entry.span()
+        {
+            for (index, time) in [(&mut self.starts, start), (&mut self.ends, end)] {
+                if is_present {
+                    index.insert((time, position));
+                } else {
+                    index.remove(&(time, position));
+                }
+            }
         }
     }
 

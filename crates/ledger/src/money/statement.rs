@@ -47,6 +47,8 @@ pub struct MonthSums {
     pub lines: Vec<(Article, Size)>,
     /// Paid by the credits at or below the customer, net of refills.
     pub credits: Sum,
+    /// The part of `credits` that discounts gave. Statements from before cluster version 17 have none.
+    pub discounts: Sum,
 }
 
 /// The subject of a line of a statement. The default is "other".
@@ -138,7 +140,7 @@ impl Statement {
         }
         let Self { number, customer, path, ancestors, month, zone, closed_at, sums, carried_in, previous } =
             self;
-        let MonthSums { window: Window { start, end }, lines, credits } = sums;
+        let MonthSums { window: Window { start, end }, lines, credits, discounts } = sums;
         let mut hash = Sha256::new_with_prefix(previous);
         let mut add =
             |fields: &[&dyn fmt::Display]| fields.iter().for_each(|it| hash.update(format!("{it}\n")));
@@ -162,6 +164,9 @@ impl Statement {
             let price = or_empty(unit_price.map(Sum::from));
             add(&[&or_empty(*adjusts), &or_empty(resource.as_ref()), &labels.packed(), &price]);
             add(&[per_hour, &(*basis as u8), quantity, cost]);
+        }
+        if !discounts.is_zero() {
+            add(&[discounts]);
         }
         ChainHead { number: *number, hash: hash.finalize().into() }
     }

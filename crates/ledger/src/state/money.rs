@@ -131,12 +131,23 @@ impl State {
         let Some(budget) = self.tree.last_resource(COST).filter(|cost| *cost != resource) else {
             return false;
         };
-        let requires = |scope| {
-            let steps = self.price_steps(PriceKey { resource, scope, budget }, Some(&Labels::default()));
-            step_at(steps, now).is_some_and(|step| step.amount.is_some())
-        };
-        self.tariff_for(labels).price(scope, resource, budget, now).is_none()
-            && [None].into_iter().chain(self.path_up(scope).map(|scope| Some(scope.id))).any(requires)
+        if !self.has_price_list(resource)
+            || self.tariff_for(labels).price(scope, resource, budget, now).is_some()
+        {
+            return false;
+        }
+        let scopes = || [None].into_iter().chain(self.path_up(scope).map(|scope| Some(scope.id)));
+        let keys = || scopes().map(|scope| PriceKey { resource, scope, budget });
+        let declared = keys().filter_map(|key| self.declares_required(key, now)).max();
+        declared.unwrap_or_else(|| {
+            self.has(rules::UNLISTED_LABELS_REFUSED)
+                && keys().filter_map(|key| self.money.price_list(key)).any(|list| list.prices_by_label(now))
+        })
+    }
+
+    /// `true` where a price is declared required, and `false` where it is declared optional.
+    pub(crate) fn declares_required(&self, key: PriceKey, now: LogTime) -> Option<bool> {
+        Some(step_at(self.price_steps(key, Some(&Labels::default())), now)?.amount.is_some())
     }
 
     #[inline]

@@ -37,7 +37,8 @@ impl Metering {
     /// Of a spend, which may report late use.
     pub(crate) fn spending(state: &State, now: LogTime, used_at: Option<LogTime>) -> Self {
         let used_at = used_at.filter(|_| state.has(rules::LATE_USE));
-        Self { used_at, takes_tokens: used_at.is_none(), ..Self::taking(now) }
+        let dates_periods = used_at.is_some() && state.has(rules::BACKDATED_PERIODS);
+        Self { used_at, dates_periods, takes_tokens: used_at.is_none(), ..Self::taking(now) }
     }
 
     /// Without lots, a refund frees every period that had begun by `spent_at`.

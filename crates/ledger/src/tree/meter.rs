@@ -112,6 +112,8 @@ pub(crate) struct Metering {
     pub(crate) spent_at: Option<LogTime>,
     /// Of late use: it counts only in the caps that had begun by then.
     pub(crate) used_at: Option<LogTime>,
+    /// Whether `used_at` selects periods as well as caps.
+    pub(crate) dates_periods: bool,
     pub(crate) takes_tokens: bool,
     /// What is taken back counts only in a period that had begun by then.
     pub(crate) held_since: LogTime,
@@ -127,6 +129,7 @@ impl Metering {
             at: now,
             spent_at: Some(now),
             used_at: None,
+            dates_periods: false,
             takes_tokens: true,
             held_since: now,
             reversed_from: None,
@@ -145,6 +148,24 @@ impl Metering {
 
     pub(crate) fn moving(now: LogTime) -> Self {
         Self { spent_at: None, ..Self::passive(now) }
+    }
+
+    /// As one quota sees it. A prepaid quota counts backdated usage today, since only its credits can pay for it.
+    #[inline]
+    pub(crate) fn at_quota(self, quota: &Quota) -> Self {
+        if self.dates_periods && !quota.policy.effective().is_some_and(Amount::is_zero) {
+            return Self { spent_at: self.used_at, ..self };
+        }
+        self
+    }
+
+    /// Whether it is backdated to before the running period of a quota.
+    #[inline]
+    pub(crate) fn predates_period(self, quota: &Quota) -> bool {
+        self.dates_periods
+            && quota
+                .period_at(self.at)
+                .is_some_and(|period| self.at_quota(quota).spent_at < Some(period.start))
     }
 
     /// Whether a spend counts in the running window of a cap.
@@ -316,6 +337,7 @@ impl Quota {
     /// Counts a change of `used`, and the units by which usage grows.
     #[inline]
     pub(crate) fn count(&mut self, metering: Metering, used_change: i128, growth: i128, width: Width) {
+        let metering = metering.at_quota(self);
         self.turn(metering.at);
         if !self.cap_uses().is_empty() {
             self.count_in_caps(metering, used_change);

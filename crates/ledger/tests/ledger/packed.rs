@@ -82,7 +82,7 @@ fn cut_bytes_are_refused_and_damaged_ones_cause_no_panic() {
         let Some(bytes) = packed(&row) else { continue };
         let parses = |bytes: &[u8]| match &row {
             BookRow::Lots(place, _) => PackedLots::parse(*place, bytes).is_some(),
-            BookRow::Month(_, it) => OpenMonth::parse(it.window, it.credits, bytes).is_some(),
+            BookRow::Month(_, it) => OpenMonth::parse(it.window, it.credits, it.discounts, bytes).is_some(),
             _ => unreachable!(),
         };
         assert!(parses(bytes));

@@ -336,6 +336,10 @@ fn plan_line(
             plan.rules.push(parse_automation::rule(arguments)?);
             Ok(())
         }
+        "price" => super::parse_time::price(arguments, 0)?.map(|action| match action {
+            Action::SetPrice(price) => plan.prices.push(*price),
+            _ => unreachable!("it is a price"),
+        }),
         "keep_unnamed" => {
             plan.keep_unnamed.extend(plan.scopes.last().map(|scope| scope.path.clone()));
             Ok(())

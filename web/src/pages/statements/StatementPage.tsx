@@ -37,7 +37,9 @@ export function StatementPage({ route: { argument: number } }: { route: Route })
 }
 
 /** Paper has no tooltips and the figures must add up, so none is rounded. */
-function Sheet({ scope, month, tz, closed_at, lines, cost, credits_applied, carried_in, carried_out, due }: Statement) {
+function Sheet(statement: Statement) {
+  const { scope, month, tz, closed_at, lines, cost, carried_in, carried_out, due } = statement;
+  const { credits_applied, payments, discounts } = statement;
   const favour = Number(carried_out) < 0 ? ", in the customer's favour" : "";
   const deducted = (value: string) => exactMoney(Number(value) > 0 ? `-${value}` : value.replace("-", ""));
   return (
@@ -67,7 +69,8 @@ function Sheet({ scope, month, tz, closed_at, lines, cost, credits_applied, carr
         <Facts
           facts={[
             ["Cost", exactMoney(cost)],
-            ["Credits applied", deducted(credits_applied)],
+            ["Credits applied", deducted(payments || credits_applied)],
+            ["Discounts", discounts && deducted(discounts)],
             ["Carried from the previous statement", exactMoney(carried_in)],
             [`Carried to the next statement${favour}`, deducted(carried_out)],
             ["Amount due", <strong>{exactMoney(due)}</strong>],

@@ -179,7 +179,7 @@ class Admission:
         return True
 
     async def _check_turn(self, least: Use, suffix: str = "") -> bool:
-        """Whether a markup applies. The ticket keeps an agent's next call from overtaking the waiters each time."""
+        """Whether its cost is charged. The ticket keeps an agent's next call from overtaking the waiters each time."""
         if suffix != self.ticket_suffix:
             self._return_ticket()
         if not self.ticket:

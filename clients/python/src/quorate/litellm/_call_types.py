@@ -13,7 +13,7 @@ GENERATIVE = {
     INTERACTION: "generation_config.max_output_tokens",
     "acompact_responses": None,
 }
-# The ledger's own prices of tokens can bill these. The others need a markup.
+# The ledger's own prices of tokens can bill these. The others need LiteLLM's cost.
 BY_TOKEN = {*GENERATIVE, "aembedding"}
 IMAGES = {"aimage_generation", "aimage_edit"}
 VIDEOS = {"avideo_generation", "avideo_remix", "avideo_edit", "avideo_extension"}

@@ -111,7 +111,7 @@ class Meter:
     async def admit(self, order: Order, estimate: Use, name: str = "", guards: Sequence[int] = ()) -> Hold:
         """Reserves, makes sure that the call can be charged, and renews the hold until it is settled."""
         unpriced = Rejected("neither LiteLLM nor the ledger prices this call", "PRICE_REQUIRED")
-        # Only a request with a cost learns whether a markup applies.
+        # Only a request with a cost learns whether the ledger charges that cost.
         answer = await self.reserve(order, estimate._replace(cost=estimate.cost or Decimal(0)), name)
         hold = Hold(answer.hold_id, order.scope, bool(answer.held_cost), guards)
         try:

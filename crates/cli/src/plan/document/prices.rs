@@ -4,9 +4,9 @@ use quorate_document::limits::FILE_MIB;
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_client::{Client, v1};
+use quorate_client::v1;
+use quorate_document::prices::PriceReader;
 use quorate_document::prices::unit::Per;
-use quorate_document::prices::{PriceReader, free_warning};
 use quorate_document::problem::Position;
 use quorate_document::sheet::ColumnArgs;
 use quorate_document::tree::Node;
@@ -16,7 +16,6 @@ use super::read::Encoder;
 use super::{InFile as _, merge, name_of, text_of};
 use crate::args::values;
 use crate::call::failure::Failure;
-use crate::call::pages::Extent;
 use crate::render::output::descriptor;
 
 #[derive(Debug, Args)]
@@ -61,19 +60,6 @@ impl PriceFile {
         }
         let (plan, places) = merge::merge(encoder).map_err(|(file, problem)| problem.in_file(&file))?;
         Ok(LoadedPlan { plan, places, source: None })
-    }
-
-    /// Tells of the resources that the prices leave free. A failed lookup only leaves the note out.
-    pub(crate) async fn note_free(client: &Client, planned: &[v1::PlannedPrice]) {
-        let page = |page_size, page_token| async move {
-            client.list_prices(v1::ListPricesRequest { page_size, page_token, ..Default::default() }).await
-        };
-        if free_warning(planned, &[]).is_some()
-            && let Ok(present) = Extent::ALL.collect(page).await
-            && let Some(warning) = free_warning(planned, &present.prices)
-        {
-            note(&warning);
-        }
     }
 
     fn node(at: Position, price: &v1::PlannedPrice) -> Node {

@@ -215,6 +215,8 @@ fn sheet(statement: &v1::Statement) -> String {
         lines,
         cost,
         credits_applied,
+        discounts,
+        payments,
         carried_in,
         due,
         carried_out,
@@ -242,12 +244,12 @@ fn sheet(statement: &v1::Statement) -> String {
         &["kind", "resource", "labels", "adjusts", "#quantity", "#unit price", "#cost_usd"],
         lines.iter().map(row),
     );
-    let totals = [
-        ("cost", cost),
-        ("credits applied", credits_applied),
-        ("carried in", carried_in),
-        ("amount due", due),
-        ("carried out", carried_out),
-    ];
+    let mut totals = vec![("cost", cost)];
+    if discounts.is_empty() {
+        totals.push(("credits applied", credits_applied));
+    } else {
+        totals.extend([("credits applied", payments), ("discounts", discounts)]);
+    }
+    totals.extend([("carried in", carried_in), ("amount due", due), ("carried out", carried_out)]);
     [fields(&head), lines, fields(&totals)].map(|part| part.trim_end().to_owned()).join("\n\n")
 }

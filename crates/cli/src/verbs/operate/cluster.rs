@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use quorate_client::v1;
 use quorate_ledger::value::version::OLDEST_SERVED;
 
-use super::{provision, settings};
+use super::{provision, settings, upgrade};
 use crate::call::context::Context;
 use crate::call::failure::Failure;
 use crate::render::output::{or_dash, table, text_or_dash};
@@ -49,11 +49,7 @@ pub enum ClusterCommand {
     /// Make the node asked take a snapshot now
     Snapshot,
     /// Raise the cluster version once every member supports it; older releases cannot come back afterwards
-    Upgrade {
-        /// Raise it to this version instead of the newest
-        #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..))]
-        to: Option<u32>,
-    },
+    Upgrade(upgrade::UpgradeArgs),
 }
 
 #[derive(Debug, Args)]
@@ -123,7 +119,7 @@ impl ClusterCommand {
                 | Self::Snapshot
                 | Self::Init { .. }
                 | Self::Move(_)
-                | Self::Upgrade { .. }
+                | Self::Upgrade(_)
         )
     }
 
@@ -193,14 +189,7 @@ impl ClusterCommand {
             Self::Transfer(NodeArgs { node_id }) => {
                 (client.transfer_leadership(node_id).await?, format!("transferred: to node {node_id}"))
             }
-            Self::Upgrade { to } => {
-                let response = client.upgrade_cluster(to.unwrap_or(0)).await?;
-                context.output.show(&response, upgraded)?;
-                if to.is_none() && response.version < quorate_ledger::value::version::NEWEST {
-                    context.output.note("warning: the node asked runs an older release than this program");
-                }
-                return Ok(());
-            }
+            Self::Upgrade(arguments) => return arguments.run(context).await,
             Self::Snapshot => {
                 let response = client.take_snapshot().await?;
                 context.output.show(&response, |response| {
@@ -227,22 +216,6 @@ fn members(response: &v1::ListMembersResponse) -> String {
         vec![member.node_id.to_string(), member.client_address.clone(), member.peer_address.clone()]
     };
     table(&["#node", "client address", "peer address"], response.members.iter().map(row))
-}
-
-fn upgraded(response: &v1::UpgradeClusterResponse) -> String {
-    let &v1::UpgradeClusterResponse { previous_version, version, revision, reopened_from_ms } = response;
-    let raised = (previous_version != version)
-        .then(|| format!("upgraded: cluster version {previous_version} to {version} at revision {revision}"));
-    let reopened = (reopened_from_ms > 0).then(|| {
-        format!(
-            "reopened: request ids from {} on are accepted again",
-            quorate_describe::utc(reopened_from_ms)
-        )
-    });
-    match raised.into_iter().chain(reopened).collect::<Vec<_>>() {
-        lines if lines.is_empty() => format!("nothing to change: the cluster is at version {version}"),
-        lines => lines.join("\n"),
-    }
 }
 
 /// Why the cluster decides nothing, if the statuses show it.

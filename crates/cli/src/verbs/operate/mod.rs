@@ -8,3 +8,4 @@ pub(crate) mod provision;
 pub(crate) mod recover;
 pub(crate) mod restore;
 pub(crate) mod settings;
+mod upgrade;

@@ -8,7 +8,7 @@ use crate::command::{Action, DeleteQuota, Plan, SetPrice};
 use crate::decide::price::check_form;
 use crate::decide::quota::place::{check_where_it_is, exceeded_limits};
 use crate::money::{PriceKey, step_at};
-use crate::{Name, Path, QuotaName, Rejection, ResourceId, ScopeId};
+use crate::{Name, Path, QuotaName, Rejection, ResourceId, ScopeId, rules};
 
 impl Parts<'_> {
     pub(super) fn supplement(&mut self, plan: &Plan) -> Done {
@@ -33,7 +33,11 @@ impl Parts<'_> {
         };
         let current =
             step_at(self.state.price_steps(key, price.entry.as_ref()), self.now).and_then(|step| step.amount);
-        if current == price.unit_price() && check_form(self.context(), price, key).is_ok() {
+        // A price is not optional until it is declared so.
+        let is_undeclared = price.is_requirement()
+            && self.state.has(rules::UNLISTED_LABELS_REFUSED)
+            && self.state.declares_required(key, self.now).is_none();
+        if current == price.unit_price() && !is_undeclared && check_form(self.context(), price, key).is_ok() {
             return Ok(());
         }
         self.act(Action::SetPrice(Box::new(price.clone())))

@@ -59,11 +59,13 @@ pub(crate) struct Charge<'a> {
     pub(crate) resource: ResourceId,
     pub(crate) change: Change,
     pub(crate) depth: usize,
+    /// The part of its growth that packs of units pay.
+    pub(super) paid_by_packs: i128,
 }
 
 impl<'a> Charge<'a> {
     pub(crate) fn new(scope: &'a Scope, resource: ResourceId, change: Change, depth: usize) -> Self {
-        Self { scope, account: scope.account(resource), resource, change, depth }
+        Self { scope, account: scope.account(resource), resource, change, depth, paid_by_packs: 0 }
     }
 
     pub(crate) fn quota(&self) -> Option<&'a Quota> {
@@ -100,6 +102,15 @@ impl<'a> Charge<'a> {
         let offset = Some(self.change.offset).filter(|offset| *offset != 0 && has_period());
         let growth = self.change.growth() + offset.unwrap_or(0);
         if self.change.accrues() { growth.max(1) } else { growth }
+    }
+
+    /// The units that it needs room for under the limit. Caps count all that it asks for.
+    #[inline]
+    pub(super) fn asked_of_limit(&self, admission: Admission) -> i128 {
+        if self.quota().is_some_and(|quota| admission.metering.predates_period(quota)) {
+            return 0;
+        }
+        self.asked(admission) - self.paid_by_packs
     }
 
     /// Whether a scope that moves to a prepaid customer exceeds the balance only by its past use, which that never pays.
@@ -162,9 +173,9 @@ impl<'a> Charge<'a> {
         let (used_after, held_after) = (used.total(used_after), held.total(held_after));
         let clocks = match self.quota() {
             Some(quota) if quota.policy.has_terms() && quota.may_run_clocks() => {
-                let in_period = quota
-                    .period_at(metering.at)
-                    .map(|period| metering.used(&period, more_used + self.change.offset, width));
+                let in_period = quota.period_at(metering.at).map(|period| {
+                    metering.at_quota(quota).used(&period, more_used + self.change.offset, width)
+                });
                 quota.clocks_at(width.sum(in_period.unwrap_or(used_after), held_after), metering.at)
             }
             _ => Clocks::default(),
@@ -320,16 +331,18 @@ pub(super) fn over_limit(
 ) -> Option<Over> {
     let quota = charge.quota()?;
     let (used, held) = charge.taken(cx);
-    let taken = used.units() + held.units() + charge.asked(admission);
+    let asked = charge.asked_of_limit(admission);
+    let taken = used.units() + held.units() + asked;
     let terms = quota.policy.terms();
-    if terms.enforcement == Enforcement::Off {
+    let is_exempt = asked <= 0 && asked < charge.asked(admission);
+    if is_exempt || terms.enforcement == Enforcement::Off {
         return None;
     }
     let blocking = |rule, limit| explain::blocking(cx, charge, rule, limit, admission);
 
     let ceiling = quota.ceiling_in(cx.state, cx.now).map(|mut ceiling| {
         if let Some(used_at) = admission.metering.used_at {
-            let lapsed = charge.paid_by_lapsed(cx, used_at, charge.asked(admission));
+            let lapsed = charge.paid_by_lapsed(cx, used_at, asked);
             ceiling.amount = ceiling.amount.total(ceiling.amount.units() + lapsed);
         }
         ceiling

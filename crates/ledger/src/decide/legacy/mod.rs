@@ -3,6 +3,7 @@
 mod admission;
 pub(crate) mod earmarks;
 mod partial;
+mod price;
 pub(crate) mod reclaim;
 mod reversal;
 
@@ -11,7 +12,7 @@ use std::collections::BTreeSet;
 use crate::money::Money;
 use crate::{ResourceId, Scope};
 
-pub(crate) use self::{admission::*, partial::*, reversal::*};
+pub(crate) use self::{admission::*, partial::*, price::*, reversal::*};
 
 /// Before `ENDED_PRICES`.
 pub(crate) fn was_ever_priced(money: &Money, id: ResourceId) -> bool {

@@ -14,6 +14,8 @@ const MAX_LINES: usize = 256;
 pub struct OpenMonth {
     pub window: Window,
     pub credits: Sum,
+    /// A part of `credits`.
+    pub discounts: Sum,
     /// Entries from a [`StoredArticle`] to a [`Size`], ascending by their bytes.
     lines: Box<[u8]>,
 }
@@ -30,14 +32,14 @@ struct StoredArticle<'a> {
 
 impl OpenMonth {
     pub(crate) fn new(window: Window) -> Self {
-        Self { window, credits: Sum::ZERO, lines: pack(&Vec::<Entry<'_>>::new()) }
+        Self { window, credits: Sum::ZERO, discounts: Sum::ZERO, lines: pack(&Vec::<Entry<'_>>::new()) }
     }
 
     /// `None` if the lines of a row are damaged.
-    pub fn parse(window: Window, credits: Sum, lines: &[u8]) -> Option<Self> {
+    pub fn parse(window: Window, credits: Sum, discounts: Sum, lines: &[u8]) -> Option<Self> {
         let is_valid =
             |(it, _): &(Article, _)| it.labels.is_valid() && it.adjusts.is_none_or(Month::is_valid);
-        unpack(lines)?.iter().all(is_valid).then(|| Self { window, credits, lines: lines.into() })
+        unpack(lines)?.iter().all(is_valid).then(|| Self { window, credits, discounts, lines: lines.into() })
     }
 
     pub fn lines(&self) -> &[u8] {
@@ -47,7 +49,7 @@ impl OpenMonth {
     pub(crate) fn sums(&self) -> MonthSums {
         let mut lines = unpack(&self.lines).expect(VALID);
         lines.sort_by(|one, other| one.0.order().cmp(&other.0.order()));
-        MonthSums { window: self.window, lines, credits: self.credits }
+        MonthSums { window: self.window, lines, credits: self.credits, discounts: self.discounts }
     }
 
     pub(crate) fn add(&mut self, article: &Article, mut size: Size) {
@@ -101,7 +103,8 @@ mod tests {
             for _ in 0..3 {
                 month.add(&Article::default(), Size { quantity: Sum::ZERO, cost });
             }
-            let loaded = OpenMonth::parse(month.window, month.credits, month.lines()).expect("valid lines");
+            let loaded = OpenMonth::parse(month.window, month.credits, month.discounts, month.lines())
+                .expect("valid lines");
             assert_eq!(loaded.sums().lines[0].1.cost, cost + cost + cost);
         }
     }

@@ -60,8 +60,10 @@ fn statement(it: &Statement) -> String {
     };
     let Statement { number, path, month, sums, carried_in, .. } = it;
     let (due, out, lines) = (it.due(), it.carried_out(), sums.lines.iter().map(line).collect::<String>());
+    let discounts =
+        if sums.discounts.is_zero() { String::new() } else { format!(" ({} of discounts)", sums.discounts) };
     format!(
-        "\n    {number}: {path} {month}: due {due}, credits {}, carried {carried_in} in and {out} out{lines}",
+        "\n    {number}: {path} {month}: due {due}, credits {}{discounts}, carried {carried_in} in and {out} out{lines}",
         sums.credits
     )
 }

@@ -100,9 +100,11 @@ impl Operation {
             // By varying the plan, a tenant could work out the figures above it.
             Self::GetWhatIf => Need::Top(P::Events),
             Self::CreateBackup => Need::Top(P::Backups),
-            Self::Initialize | Self::TakeSnapshot | Self::RebuildProjection | Self::ExpireArchive => {
-                Need::Top(P::Cluster)
-            }
+            Self::Initialize
+            | Self::TakeSnapshot
+            | Self::RebuildProjection
+            | Self::ExpireArchive
+            | Self::ListUpgradeChanges => Need::Top(P::Cluster),
             Self::AddNode
             | Self::PromoteNode
             | Self::RemoveNode

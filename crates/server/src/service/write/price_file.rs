@@ -6,8 +6,8 @@ use prost::Message as _;
 use quorate_base::text_file;
 use quorate_codec::view;
 use quorate_document::limits::FILE_MIB;
+use quorate_document::prices::PriceReader;
 use quorate_document::prices::unit::Per;
-use quorate_document::prices::{PriceReader, free_warning};
 use quorate_document::sheet::{ColumnArgs, renaming};
 use quorate_ledger::Malformed;
 use quorate_ledger::access::Permission;
@@ -30,24 +30,7 @@ impl Service {
             .catalogue()
             .map(|(_, resource)| view::resource(resource))
             .collect();
-        let mut parsed = parse(request, &resources)?;
-        if free_warning(&parsed.prices, &[]).is_some() {
-            parsed.notes.extend(free_warning(&parsed.prices, &self.all_prices(caller).await?));
-        }
-        Ok(parsed)
-    }
-
-    async fn all_prices(&self, caller: &Caller) -> Result<Vec<v1::Price>, Failure> {
-        let (mut prices, mut page_token) = (Vec::new(), String::new());
-        loop {
-            let request = v1::ListPricesRequest { page_size: 1_000, page_token, ..Default::default() };
-            let page = self.list_prices(caller, request).await?;
-            prices.extend(page.prices);
-            page_token = page.next_page_token;
-            if page_token.is_empty() {
-                return Ok(prices);
-            }
-        }
+        Ok(parse(request, &resources)?)
     }
 }
 

@@ -30,7 +30,7 @@ pub enum PriceCommand {
     Set(SetPriceArgs),
     /// Show past, current and scheduled prices
     List(ListPricesArgs),
-    /// Reject requests to which no price applies, such as those for an unknown model
+    /// Reject requests to which no price applies, even if the resource has no prices by label
     Require(RequirePriceArgs),
     /// Charge the cost that a gateway reports, with this markup, in place of the prices
     Markup(MarkupArgs),
@@ -71,7 +71,7 @@ pub struct RequirePriceArgs {
     /// Where it holds, with everything below [default: in every tree]
     #[arg(long, value_parser = values::wanted)]
     scope: Option<String>,
-    /// End the requirement that was set there
+    /// Admit such requests for free instead, unless another scope on their path requires a price
     #[arg(long)]
     off: bool,
     #[command(flatten)]
@@ -203,7 +203,6 @@ impl ImportPricesArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let resources = document::resources(&context.client).await?;
         let loaded = self.file.load(&resources)?;
-        PriceFile::note_free(&context.client, &loaded.plan.prices).await;
         match self.preview.is_wanted() {
             true => show_diff(context, loaded, false).await.map(drop),
             false => show_apply(context, loaded, false).await,

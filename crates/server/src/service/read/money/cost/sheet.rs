@@ -116,8 +116,13 @@ fn rows(statement: &Statement) -> impl Iterator<Item = Row<'_>> {
         Row { statement, line, kind, category: USAGE }
     });
     let negated = |text: &str| Sum::parse(text).map_or_else(String::new, |sum| (-sum).to_string());
+    let (payments, discounts) = match statement.discounts.as_str() {
+        "" => (&statement.credits_applied, "0"),
+        discounts => (&statement.payments, discounts),
+    };
     let totals = [
-        ("credits applied", "Credit", negated(&statement.credits_applied)),
+        ("credits applied", "Credit", negated(payments)),
+        ("discounts", "Credit", negated(discounts)),
         ("carried in", "Adjustment", statement.carried_in.clone()),
         ("carried out", "Adjustment", negated(&statement.carried_out)),
     ];
