@@ -97,6 +97,8 @@ export interface components {
       channels: string[];
       since?: string;
       test: boolean;
+      window: string;
+      selector: string;
     };
     AlertSilenced: {
       scope: string;
@@ -1807,6 +1809,12 @@ export interface components {
       next_page_token: string;
       revision: number;
     };
+    ListUpgradeChangesResponse: {
+      previous_version: number;
+      version: number;
+      changes: components["schemas"]["UpgradeChange"][];
+      revision: number;
+    };
     ListUtilizationResponse: {
       quotas: components["schemas"]["QuotaSummary"][];
       next_page_token: string;
@@ -2017,11 +2025,18 @@ export interface components {
       prices: components["schemas"]["PlannedPrice"][];
       absent_quotas: components["schemas"]["QuotaName"][];
       oversubscribed_quotas: components["schemas"]["QuotaName"][];
+      exceptions: components["schemas"]["PlannedException"][];
     };
     PlanPart: {
       plan?: components["schemas"]["Plan"];
       deletions: components["schemas"]["BatchCommand"][];
       changed: number;
+    };
+    PlannedException: {
+      scope: string;
+      resource: string;
+      policy?: components["schemas"]["Policy"];
+      cleared: string[];
     };
     PlannedPrice: {
       resource: string;
@@ -2087,6 +2102,7 @@ export interface components {
       max_run_ms?: number;
       half_life_ms?: number;
       auto_approve?: components["schemas"]["AutoApprove"];
+      cap_changes: string[];
     };
     Posting: {
       scope_id: number;
@@ -2554,6 +2570,7 @@ export interface components {
       other_prefix: number;
       waiting: number;
       other_owner: number;
+      other_principal: number;
     };
     RecordedCharge: {
       receipt?: components["schemas"]["Receipt"];
@@ -3306,6 +3323,8 @@ export interface components {
       carried_out: string;
       previous_hash: string;
       hash: string;
+      discounts: string;
+      payments: string;
     };
     StatementLine: {
       resource: string;
@@ -3489,6 +3508,10 @@ export interface components {
       patch: boolean;
       remove_labels: string[];
       key: string;
+    };
+    UpgradeChange: {
+      subject: string;
+      text: string;
     };
     UpgradeClusterRequest: {
       version: number;
@@ -3847,6 +3870,7 @@ export type ListStatementsResponse = components["schemas"]["ListStatementsRespon
 export type ListTemplatesResponse = components["schemas"]["ListTemplatesResponse"];
 export type ListTreeResponse = components["schemas"]["ListTreeResponse"];
 export type ListUndeliveredResponse = components["schemas"]["ListUndeliveredResponse"];
+export type ListUpgradeChangesResponse = components["schemas"]["ListUpgradeChangesResponse"];
 export type ListUtilizationResponse = components["schemas"]["ListUtilizationResponse"];
 export type LiveData = components["schemas"]["LiveData"];
 export type LiveMessage = components["schemas"]["LiveMessage"];
@@ -3869,6 +3893,7 @@ export type PlacementCandidate = components["schemas"]["PlacementCandidate"];
 export type PlacementLine = components["schemas"]["PlacementLine"];
 export type Plan = components["schemas"]["Plan"];
 export type PlanPart = components["schemas"]["PlanPart"];
+export type PlannedException = components["schemas"]["PlannedException"];
 export type PlannedPrice = components["schemas"]["PlannedPrice"];
 export type PlannedScope = components["schemas"]["PlannedScope"];
 export type PlannedTemplate = components["schemas"]["PlannedTemplate"];
@@ -4044,6 +4069,7 @@ export type UpdateClusterSettingsRequest = components["schemas"]["UpdateClusterS
 export type UpdateHoldRequest = components["schemas"]["UpdateHoldRequest"];
 export type UpdateResourceRequest = components["schemas"]["UpdateResourceRequest"];
 export type UpdateScopeRequest = components["schemas"]["UpdateScopeRequest"];
+export type UpgradeChange = components["schemas"]["UpgradeChange"];
 export type UpgradeClusterRequest = components["schemas"]["UpgradeClusterRequest"];
 export type UpgradeClusterResponse = components["schemas"]["UpgradeClusterResponse"];
 export type Usage = components["schemas"]["Usage"];

@@ -79,7 +79,7 @@ pub(super) fn commands() -> Vec<Command> {
         cap(Every::Day, Some("model=large")),
     ];
     let exception = quorate_ledger::command::PlannedException {
-        quota: quorate_ledger::QuotaName { scope: path("acme/ml"), resource: name("tokens") },
+        quota: quorate_ledger::outcome::QuotaName { scope: path("acme/ml"), resource: name("tokens") },
         fields: [vec![PolicyField::Soft], single_caps.clone()].concat(),
         policy: NewPolicy { pacing: pacing(number), ..NewPolicy::default() },
     };
