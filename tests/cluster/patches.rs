@@ -78,7 +78,10 @@ async fn a_flag_for_a_part_of_a_setting_keeps_the_other_parts() {
 
     shell.answer("quota set a vcpus 2 --burst 4 --max-burst 1h").await;
     shell.failure("quota set a vcpus 8", 2, &["under the effective limit", "--burst none"]).await;
+    shell.failure("quota set a vcpus 0", 2, &["could still take the burst of 4"]).await;
+    shell.answer("quota set a vcpus 3").await;
     shell.answer("quota set a vcpus 8 --burst none").await;
+    shell.answer("quota set a vcpus 0").await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -26,7 +26,7 @@ export class RejectionError extends QuorateError {
     super(reason, message);
   }
 
-  /** Whether this is the rejection of an earlier attempt. Only a new key or request id is decided anew. */
+  /** Whether this is the rejection of an earlier attempt. A denial is replayed only under its request id. */
   get replayed(): boolean {
     return this.metadata["replayed"] === "true";
   }

@@ -31,7 +31,7 @@ class Rejected(QuorateError):
 
     @property
     def replayed(self) -> bool:
-        """Whether this is the rejection of an earlier attempt. Only a new key or request id is decided anew."""
+        """Whether this is the rejection of an earlier attempt. A denial is replayed only under its request id."""
         return self.metadata.get("replayed") == "true"
 
 

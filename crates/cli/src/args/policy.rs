@@ -28,10 +28,10 @@ pub(crate) struct PolicyArgs {
     /// Multiplies the limit: a ratio from 1 to 1000, such as 1.5; or 'none'
     #[arg(long, value_name = "RATIO", value_parser = values::amount_or_none)]
     overcommit: Option<String>,
-    /// What happens to a request that goes over the limit [default: enforce]
+    /// What happens to a request that goes over the limit [new quota: enforce]
     #[arg(long, value_enum)]
     enforcement: Option<Enforcement>,
-    /// What happens when the limit is lowered below what is taken [default: freeze]
+    /// What happens when the limit is lowered below what is taken [new quota: freeze]
     #[arg(long, value_enum)]
     on_reduce: Option<OnReduce>,
     /// How long a hold lives that names no time to live, such as 10m; or 'none'

@@ -19,7 +19,7 @@ pub(crate) struct TimeArgs {
     /// When a period begins: 2026-01-31 or 2026-01-31T09:00 in --tz, or RFC 3339; or 'none'
     #[arg(long, value_name = "TIME", value_parser = text_or_none)]
     anchor: Option<String>,
-    /// The time zone of the period and the caps, such as Asia/Tokyo; or 'none' [default: UTC]
+    /// The time zone of the period and the caps, such as Asia/Tokyo; or 'none' [new quota: UTC]
     #[arg(long, value_name = "ZONE", value_parser = text_or_none)]
     tz: Option<String>,
     /// Add what a period leaves unused to the next one, up to this amount; or 'none'

@@ -104,7 +104,7 @@ pub(crate) fn source_text(source: v1::QuotaSource) -> &'static str {
     match source {
         v1::QuotaSource::Unspecified => "-",
         v1::QuotaSource::Rule => "rule",
-        v1::QuotaSource::Clamped => "clamped to the limit above",
+        v1::QuotaSource::Clamped => "clamped to what fits above",
         v1::QuotaSource::Blocked => "blocked",
         v1::QuotaSource::Manual => "set by hand",
     }

@@ -41,7 +41,7 @@ pub struct Notice {
     pub used: String,
     pub limit: String,
     pub utilization: String,
-    /// The cap that the figures are of; none for the limit.
+    /// The gauged cap; none for the limit.
     pub cap: Option<GaugedCap>,
     pub channels: Vec<Name>,
     pub since: LogTime,

@@ -101,29 +101,47 @@ fn check_pack(
     place @ (scope, units): Place,
 ) -> Result<(), Rejection> {
     let (path, name) = (&state.scope(scope).path, &state.resource(units).name);
-    if !state.is_ever_priced(place, now) {
-        if !state.has_markup(scope, now) {
-            return Ok(());
+    if state.has_markup(scope, now) {
+        // A call names the budgets that have a quota on its path.
+        let limited =
+            state.path_up(scope).flat_map(Scope::accounts).filter(|account| account.quota.is_some());
+        let unpriced = limited.map(|account| account.resource).find(|&resource| {
+            state.resource(resource).kind == ResourceKind::Budget
+                && !state.is_cost(resource)
+                && !state.is_ever_priced((scope, resource), now)
+        });
+        if let Some(resource) = unpriced {
+            let command = command_to_price(state, (scope, resource), &Labels::default(), Some(path));
+            let problem = format!(
+                "a call that draws a pack pays list prices instead of its reported cost, and {} has none at {path}; \
+                 set one: {command}",
+                state.resource(resource).name
+            );
+            return Err(refusal(reason::PRICE_REQUIRED, problem));
         }
-        let command = command_to_price(state, place, &Labels::default());
-        let problem = format!(
-            "{path} is under a markup, so a pack of {name} needs the price at which it pays; set one: {command}"
-        );
-        return Err(refusal(reason::PRICE_REQUIRED, problem));
     }
     let is_prepaid = |above: &Scope| {
         state.money.customer_of(&state.tree, above.id).is_some()
             && state.tree.last_resource(COST).is_some_and(|cost| state.has_zero_limit((above.id, cost)))
     };
+    if !state.is_ever_priced(place, now) || !state.path_up(scope).any(is_prepaid) {
+        return Ok(());
+    }
     let accrues = |capacity| state.tariff().price(scope, capacity, units, now).is_some();
-    if state.path_up(scope).any(is_prepaid) && state.priced_through(units).into_iter().any(accrues) {
-        let problem = format!(
+    let problem = if state.priced_through(units).into_iter().any(accrues) {
+        format!(
             "{path} is prepaid, so jobs that accrue {name} need a balance of {COST}; sell a credit of {COST} instead, \
              or raise that limit"
-        );
-        return Err(refusal(reason::PACK_UNUSABLE, problem));
-    }
-    Ok(())
+        )
+    } else if !state.has_zero_limit(place) {
+        format!(
+            "{path} is prepaid, and would need a balance for its limit of {name} before it reaches the pack; first \
+             run: quorate quota set {path} {name} 0"
+        )
+    } else {
+        return Ok(());
+    };
+    Err(refusal(reason::PACK_UNUSABLE, problem))
 }
 
 /// Only the seller, which has `credits` above the customer, can issue a payment.

@@ -13,7 +13,7 @@ use crate::money::{
 use crate::outcome::precondition_failed;
 use crate::value::time_text;
 use crate::{
-    Amount, Body, Decision, Labels, Malformed, Place, Rejection, Resource, ResourceKind, Scope, State,
+    Amount, Body, Decision, Labels, Malformed, Path, Place, Rejection, Resource, ResourceKind, Scope, State,
     refusal, rules,
 };
 
@@ -129,11 +129,11 @@ pub(super) fn check_priced(
     Err(price_required(cx.state, &unpriced, &labels))
 }
 
-pub(super) fn price_required(state: &State, unpriced: &[Place], labels: &Labels) -> Rejection {
+fn price_required(state: &State, unpriced: &[Place], labels: &Labels) -> Rejection {
     let violation = |&place @ (scope, resource): &Place| {
         let (name, path) = (&state.resource(resource).name, &state.scope(scope).path);
         let request = if labels.is_empty() { "a request without labels".to_owned() } else { labels.text() };
-        let command = command_to_price(state, place, labels);
+        let command = command_to_price(state, place, labels, None);
         format!(
             "{name} requires a price, and has none at {path} for {request}; set one (0 is free): {command}"
         )
@@ -141,8 +141,13 @@ pub(super) fn price_required(state: &State, unpriced: &[Place], labels: &Labels)
     precondition_failed(reason::PRICE_REQUIRED, unpriced.iter().map(violation).collect())
 }
 
-/// The command that sets a price for a request, beside the nearest prices of its resource.
-pub(super) fn command_to_price(state: &State, (scope, resource): Place, labels: &Labels) -> String {
+/// The command that sets a price for a request, beside the nearest prices of its resource, or else at `default_scope`.
+pub(super) fn command_to_price(
+    state: &State,
+    (scope, resource): Place,
+    labels: &Labels,
+    default_scope: Option<&Path>,
+) -> String {
     let Resource { name, unit, .. } = state.resource(resource);
     let mut command = format!("quorate price set {name} PRICE");
     if &**unit == "token" || name.as_str().ends_with("tokens") {
@@ -156,7 +161,7 @@ pub(super) fn command_to_price(state: &State, (scope, resource): Place, labels: 
         command += &format!(" --label {key}={value}");
     }
     let has_prices = |above: &&Scope| state.money.prices_at(above.id).any(|key| key.resource == resource);
-    if let Some(Scope { path, .. }) = state.path_up(scope).find(has_prices) {
+    if let Some(path) = state.path_up(scope).find(has_prices).map(|above| &above.path).or(default_scope) {
         command += &format!(" --scope {path}");
     }
     command

@@ -7,11 +7,12 @@ use rust_decimal::Decimal;
 
 use super::admission::overflow::uncountable;
 use super::lines::Found;
-use super::price::price_required;
+use super::price::command_to_price;
 use super::{Context, legacy};
 use crate::command::Settlement;
 use crate::hold::Tags;
 use crate::money::{COST, Costing, Credit, CreditKind, Phase, Reported};
+use crate::outcome::precondition_failed;
 use crate::{HoldId, Labels, LogTime, Place, Rejection, ResourceKind, State, malformed, refusal, rules};
 
 /// Adds the line of a cost, unless the call pays list prices. `hold` is the hold whose actual use the call commits.
@@ -76,7 +77,12 @@ impl Call<'_> {
         };
         let lacks_price = |line: &&Found<'_>| match markup {
             Some(_) => !has_price(line),
-            None => state.lacks_price(place.0, line.resource, labels, time),
+            // A pack of units without a price pays for the whole call.
+            None if has_pack => state.lacks_price(place.0, line.resource, labels, time),
+            None => {
+                !has_price(line)
+                    && state.requirement_on_path((place.0, line.resource), place.1, time) != Some(false)
+            }
         };
         let used = lines.iter().filter(|line| !line.amount.is_zero());
         let unpriced: Vec<Place> = used.filter(lacks_price).map(|line| (place.0, line.resource)).collect();
@@ -85,7 +91,18 @@ impl Call<'_> {
         }
         // Actual use is never refused. It pays its reported cost, and leaves the pack as it is.
         if has_pack && hold.is_none() {
-            return Err(price_required(state, &unpriced, labels));
+            let violation = |&place: &Place| {
+                let (name, path) = (&state.resource(place.1).name, &state.scope(place.0).path);
+                let command = command_to_price(state, place, labels, Some(path));
+                format!(
+                    "this call draws a pack of units, so it pays list prices, and {name} has none at {path}; set one: \
+                     {command}"
+                )
+            };
+            return Err(precondition_failed(
+                reason::PRICE_REQUIRED,
+                unpriced.iter().map(violation).collect(),
+            ));
         }
         Ok(Some(markup.unwrap_or(Decimal::ZERO)))
     }

@@ -179,10 +179,11 @@ pub enum Rejection {
 }
 
 impl Rejection {
-    /// Whether the command is valid, and only a lack of capacity or a lock stands against it.
+    /// Whether the command is valid, and only a lack of capacity, a lock or a missing price stands against it.
     pub(crate) fn is_denial(&self) -> bool {
         match self {
             Self::Denied(_) | Self::Unbookable { .. } | Self::Locked(_) => true,
+            Self::PreconditionFailed { reason, .. } => &**reason == quorate_base::reason::PRICE_REQUIRED,
             Self::PartFailed { rejection, .. } => rejection.is_denial(),
             _ => false,
         }

@@ -17,7 +17,7 @@ const MAX_NAMED: usize = 20;
 pub struct UpgradeChange {
     /// Such as "grants" or "decimals".
     pub subject: &'static str,
-    /// One sentence about this ledger, with the step to take.
+    /// What is affected, what changes, and the step to take.
     pub text: String,
 }
 
@@ -54,8 +54,8 @@ fn grants(state: &State) -> Option<UpgradeChange> {
         losing.into_iter().flatten().map(move |scope| format!("{} at {scope}", principal.name))
     });
     let text = format!(
-        "These grants of admin can no longer change the quotas and labels of their own scope, or raise a limit that \
-         has none above it, so also grant a custom role with own_limit to those that should: {}",
+        "{}. A tenant's admin can no longer change the quotas and labels of its own scope, or raise a limit that has \
+         none above it. To allow that, also grant a custom role with own_limit.",
         listed(grants)?
     );
     Some(UpgradeChange { subject: "grants", text })
@@ -77,7 +77,7 @@ fn clamped_quotas(state: &State) -> impl Iterator<Item = UpgradeChange> {
     ];
     outcomes.into_iter().filter_map(|(quotas, outcome)| {
         let text = format!(
-            "These clamped quotas {outcome}, so set a limit by hand on any that should not: {}",
+            "{}. These clamped quotas will {outcome}. To keep a limit as it is, set it by hand first.",
             quotas?
         );
         Some(UpgradeChange { subject: "quotas", text })
@@ -96,8 +96,8 @@ fn alerts(state: &State) -> Option<UpgradeChange> {
     });
     let names = on_budgets.map(|monitor| format!("{} at {}", monitor.name, state.scope(monitor.scope).path));
     let text = format!(
-        "These alerts gauge a budget by its spend without holds, and also fire for its caps, so check their \
-         thresholds: {}",
+        "{}. These alerts will gauge what a budget has spent, without its holds, and will also fire for its caps. \
+         Check their thresholds.",
         listed(names)?
     );
     Some(UpgradeChange { subject: "alerts", text })
@@ -109,14 +109,11 @@ fn decimals(state: &State) -> Vec<UpgradeChange> {
     let raised = possible
         .iter()
         .map(|(Raised { name, decimals, previous, .. }, _)| format!("{name} from {previous} to {decimals}"));
-    let raised = listed(raised).map(|raised| {
-        format!(
-            "These resources get more decimals, so check that your programs accept finer amounts: {raised}"
-        )
-    });
+    let raised = listed(raised)
+        .map(|raised| format!("{raised}. Check that your programs accept these finer amounts."));
     let kept = blocked.into_iter().map(|(Raised { name, decimals, previous, .. }, obstacles)| {
         format!(
-            "{name} keeps its {previous} decimals ({}), so remove that obstacle and run: quorate resource update {name} \
+            "{name} keeps its {previous} decimals ({}). Remove that obstacle, and run: quorate resource update {name} \
              --decimals {decimals}",
             obstacles[0]
         )
@@ -140,8 +137,8 @@ fn tiers(state: &State) -> Option<UpgradeChange> {
         in_use.contains(&tier.name) && present == limit_on_cost(&shipped, tier)
     });
     let text = format!(
-        "These tiers keep their monthly price as a limit on {COST}, unlike those of a new ledger, so take {COST} out of \
-         any that should not limit spending: {}",
+        "{}. These tiers keep their monthly price as a limit on {COST}. To get the tiers of a new ledger, which have \
+         no such limit, apply examples/shipped-tiers.yaml.",
         listed(limiting.map(|tier| tier.name.to_string()))?
     );
     Some(UpgradeChange { subject: "tiers", text })

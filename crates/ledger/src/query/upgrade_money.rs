@@ -25,8 +25,8 @@ fn unlisted_labels(state: &State) -> Option<UpgradeChange> {
         format!("{} in {place}", state.resource(key.resource).name)
     });
     let text = format!(
-        "A request that matches no price by label of these resources, such as one for an unlisted model, pays its \
-         reported cost or is refused, so set a price of 0 without labels on any that should stay free: {}",
+        "{}. A request that matches no price by label, as for an unlisted model, will pay its reported cost or be \
+         refused. To keep such requests free, set a price of 0 without labels.",
         listed(names)?
     );
     Some(UpgradeChange { subject: "prices", text })
@@ -45,8 +45,8 @@ fn ignored_costs(state: &State) -> Option<UpgradeChange> {
             })
     });
     let text = format!(
-        "A request without a price pays the cost that it reports, also without a markup, so set a price of 0 on any \
-         resource that should stay free in these trees: {}",
+        "unpriced budgets in {}. A request that reports its cost will pay that cost if one of its lines has no price. \
+         To keep a resource free, set its price to 0.",
         listed(trees.map(|root| root.path.to_string()))?
     );
     Some(UpgradeChange { subject: "prices", text })
@@ -61,8 +61,8 @@ fn unpriced_packs(state: &State) -> Option<UpgradeChange> {
     });
     let customers: BTreeSet<_> = places.map(|(scope, _)| state.scope(scope).path.to_string()).collect();
     let text = format!(
-        "Under a markup, a call that draws a pack of units is refused unless each of its lines has a price, so check \
-         the prices of these scopes: {}",
+        "{}. Under a markup, a call that draws a pack will be refused unless each of its lines has a price. Check \
+         the prices of these scopes.",
         listed(customers.into_iter())?
     );
     Some(UpgradeChange { subject: "packs", text })

@@ -136,13 +136,25 @@ impl State {
         {
             return false;
         }
-        let scopes = || [None].into_iter().chain(self.path_up(scope).map(|scope| Some(scope.id)));
-        let keys = || scopes().map(|scope| PriceKey { resource, scope, budget });
-        let declared = keys().filter_map(|key| self.declares_required(key, now)).max();
-        declared.unwrap_or_else(|| {
+        self.requirement_on_path((scope, resource), budget, now).unwrap_or_else(|| {
+            let keys = self.price_keys_on_path((scope, resource), budget);
             self.has(rules::UNLISTED_LABELS_REFUSED)
-                && keys().filter_map(|key| self.money.price_list(key)).any(|list| list.prices_by_label(now))
+                && keys.filter_map(|key| self.money.price_list(key)).any(|list| list.prices_by_label(now))
         })
+    }
+
+    fn price_keys_on_path(
+        &self,
+        (scope, resource): Place,
+        budget: ResourceId,
+    ) -> impl Iterator<Item = PriceKey> {
+        let scopes = [None].into_iter().chain(self.path_up(scope).map(|scope| Some(scope.id)));
+        scopes.map(move |scope| PriceKey { resource, scope, budget })
+    }
+
+    /// As [`Self::declares_required`] for a whole path, on which a requirement wins.
+    pub(crate) fn requirement_on_path(&self, place: Place, budget: ResourceId, now: LogTime) -> Option<bool> {
+        self.price_keys_on_path(place, budget).filter_map(|key| self.declares_required(key, now)).max()
     }
 
     /// `true` where a price is declared required, and `false` where it is declared optional.

@@ -160,7 +160,7 @@ pub(crate) const REPORTED_COST_BY_DEFAULT: Since = Since(17);
 pub(crate) const UNLISTED_LABELS_REFUSED: Since = Since(17);
 /// Backdated usage counts in no period that began after it.
 pub(crate) const BACKDATED_PERIODS: Since = Since(17);
-/// The cost that a pack pays needs no capacity under the customer's limit, and a pack that cannot be used is refused.
+/// The cost that a pack pays needs no prepaid balance, and a pack that cannot be used is refused.
 pub(crate) const USABLE_PACKS: Since = Since(17);
 /// A statement shows its discounts apart from its payments.
 pub(crate) const STATED_DISCOUNTS: Since = Since(17);

@@ -32,8 +32,8 @@ pub(super) fn files(path: &Path, search: Search<'_>) -> Result<Vec<PathBuf>, Fai
                 true if is_recursive && !entry.is_symlink() => folders.push(entry),
                 true if must_be_complete && has_files(&entry, extensions)? => {
                     return Err(Failure::Usage(format!(
-                        "the files in {} would be skipped, and what only they name would be removed; include that \
-                         folder, or move it elsewhere",
+                        "the files in {} would be skipped, so their contents would be treated as removed; include that \
+                         folder (a plan takes -R), or move it elsewhere",
                         name_of(&entry)
                     )));
                 }

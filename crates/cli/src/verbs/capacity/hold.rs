@@ -57,7 +57,7 @@ pub struct CommitArgs {
     /// expired, and close it
     #[arg(long, requires = "lines", conflicts_with_all = ["keep_rest", "force"])]
     actual: bool,
-    /// With --actual: the cost that you computed; it is charged if the lines have no price, or under `quorate price markup`
+    /// With --actual: the cost that you computed; it is charged if a line has no price, or under `quorate price markup`
     #[arg(long, value_name = "USD", value_parser = values::amount, requires = "actual")]
     cost: Option<String>,
     /// With --actual: mark the charge as an estimate

@@ -80,7 +80,7 @@ pub struct ReserveArgs {
     #[arg(long, requires = "ttl",
         conflicts_with_all = ["force", "booking", "wait", "priority", "preemptible", "lasting", "defer_cost"])]
     lease: bool,
-    /// Your estimate of the cost; it is charged if the lines have no price, or under `quorate price markup`
+    /// Your estimate of the cost; it is charged if a line has no price, or under `quorate price markup`
     #[arg(long, value_name = "USD", value_parser = values::amount)]
     cost: Option<String>,
     /// Name the hold within its scope until it ends; settle it with --scope and --name

@@ -117,10 +117,15 @@ impl AutoscaleArgs {
     }
 }
 
+/// An amount with or without a suffix, in the unit of its resource.
+pub(super) fn amount_of(resource: &v1::Resource, text: &str) -> Option<Decimal> {
+    let target = Target { resource: &resource.name, unit: &resource.unit, decimals: resource.decimals };
+    Quantity::parse(text).ok()?.convert(target).ok()?.parse().ok()
+}
+
 /// The bound that `limit` lies beyond. One that does not suit the resource is left for the node to refuse.
 fn passed_bound<'a>(resource: &v1::Resource, limit: &str, min: &'a str, max: &'a str) -> Option<&'a str> {
-    let target = Target { resource: &resource.name, unit: &resource.unit, decimals: resource.decimals };
-    let value = |text: &str| Quantity::parse(text).ok()?.convert(target).ok()?.parse::<Decimal>().ok();
+    let value = |text: &str| amount_of(resource, text);
     let limit = value(limit)?;
     if limit < value(min)? { Some(min) } else { (limit > value(max)?).then_some(max) }
 }

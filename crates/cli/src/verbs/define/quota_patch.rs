@@ -7,9 +7,10 @@ use quorate_base::reason;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, ClientError, Read, v1};
 
-use super::autoscale::AutoscaleArgs;
+use super::autoscale::{AutoscaleArgs, amount_of};
 use crate::call::context::Context;
 use crate::call::failure::Failure;
+use crate::plan::document;
 
 pub(super) struct QuotaPatch {
     /// With the fields that the flags name, apart from the settings of autoscaling.
@@ -22,7 +23,36 @@ pub(super) struct QuotaPatch {
 
 impl QuotaPatch {
     pub(super) async fn send(&self, context: &Context<'_>) -> Result<v1::QuotaChangeResponse, Failure> {
+        self.check_cut(&context.client).await?;
         self.send_completed(context).await.map_err(|failure| self.with_remedy(failure))
+    }
+
+    /// Refuses a lower limit under a burst that stays, because requests could still take the whole burst.
+    async fn check_cut(&self, client: &Client) -> Result<(), Failure> {
+        let Some(new) = self.message.policy.as_ref().and_then(limit_amount) else { return Ok(()) };
+        if self.names("burst") {
+            return Ok(());
+        }
+        let present = match self.read(client).await {
+            // The command reports an unknown scope itself.
+            Err(ClientError::Rejected { .. }) => return Ok(()),
+            present => present?.and_then(|quota| quota.policy).unwrap_or_default(),
+        };
+        let burst = &present.burst;
+        let Some(old) = limit_amount(&present) else { return Ok(()) };
+        if burst.is_empty() {
+            return Ok(());
+        }
+        let resources = document::resources(client).await?;
+        if let Some(resource) = resources.iter().find(|resource| resource.name == self.message.resource)
+            && let Some((new, old)) = amount_of(resource, new).zip(amount_of(resource, old))
+            && new < old
+        {
+            return Err(Failure::Usage(format!(
+                "requests could still take the burst of {burst} above the lower limit; give --burst too, or --burst none"
+            )));
+        }
+        Ok(())
     }
 
     /// A new limit may contradict a soft or burst limit that the command does not name, such as that of a tier.
@@ -32,7 +62,8 @@ impl QuotaPatch {
             && let Some(field @ ("soft" | "burst")) = malformed.field.strip_prefix("policy.")
             && !self.names(field)
         {
-            malformed.problem = format!("{}; give it a new value too, or --{field} none", malformed.problem);
+            malformed.problem =
+                format!("{}; change it too, or clear it with --{field} none", malformed.problem);
         }
         failure
     }
@@ -156,6 +187,13 @@ impl QuotaPatch {
             message.if_version = message.if_version.or(Some(quota.map_or(0, |quota| quota.version)));
         }
         Ok(message)
+    }
+}
+
+fn limit_amount(policy: &v1::Policy) -> Option<&str> {
+    match policy.limit.as_ref()?.limit.as_ref()? {
+        v1::limit::Limit::Amount(amount) => Some(amount),
+        _ => None,
     }
 }
 

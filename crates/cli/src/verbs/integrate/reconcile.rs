@@ -67,7 +67,7 @@ impl ReconcileArgs {
         let response =
             Box::pin(context.client.reconcile(request)).await.map_err(|error| source.locate(&[], error))?;
         context.output.show(&response, |response| text(response, self.apply))?;
-        if response.rejected > 0 {
+        if response.rejected > 0 || is_of_others(&response) {
             Err(Failure::Answered(CONFLICT))
         } else if !self.apply && has_drift(&response) {
             Err(Failure::Answered(DIFFERS))
@@ -75,6 +75,13 @@ impl ReconcileArgs {
             Ok(())
         }
     }
+}
+
+/// Whether only other principals have holds there, which means that `--principal` is missing or wrong.
+fn is_of_others(response: &v1::ReconcileResponse) -> bool {
+    response.matching == 0
+        && !has_drift(response)
+        && response.skipped.is_some_and(|it| it.other_principal > 0)
 }
 
 fn has_drift(response: &v1::ReconcileResponse) -> bool {
@@ -95,6 +102,8 @@ fn text(response: &v1::ReconcileResponse, is_applied: bool) -> String {
             lines.push(format!("and {} more keys", response.drift_omitted));
         }
         lines.push(format!("\n{leaked} leaked, {missing} missing, {differing} differing, {matching} matching at revision {revision}"));
+    } else if is_of_others(response) {
+        lines.push(format!("nothing was compared at revision {revision}"));
     } else {
         lines.push(format!("no drift: {matching} matching at revision {revision}"));
     }

@@ -40,10 +40,10 @@ pub struct ConsumeArgs {
     /// Go over limits and rates if need be, but not over a lock; it is recorded
     #[arg(long)]
     force: bool,
-    /// Of late use, for the price and the date: 2026-11-21T12:00:00Z, or how long ago like 2h
+    /// When the usage happened, if earlier: 2026-11-21T12:00:00Z, or how long ago like 2h
     #[arg(long, value_name = "TIME")]
     used_at: Option<Bound>,
-    /// The cost that you computed; it is charged if the lines have no price, or under `quorate price markup`
+    /// The cost that you computed; it is charged if a line has no price, or under `quorate price markup`
     #[arg(long, value_name = "USD", value_parser = values::amount)]
     cost: Option<String>,
     /// Mark the charge as an estimate

@@ -37,7 +37,7 @@ impl UpgradeArgs {
 fn changes(listed: &v1::ListUpgradeChangesResponse) -> String {
     let lines =
         listed.changes.iter().map(|it| format!("\n  {}: {}", one_line(&it.subject), one_line(&it.text)));
-    format!("version {} changes this for this ledger:{}", listed.version, lines.collect::<String>())
+    format!("what version {} changes in this ledger:{}", listed.version, lines.collect::<String>())
 }
 
 fn preview(listed: &v1::ListUpgradeChangesResponse) -> String {

@@ -1,4 +1,4 @@
-//! Packs of units are paid for, so their cost needs no capacity under the customer's limit of `cost_usd`.
+//! Packs of units are paid for, so their cost needs no prepaid balance of `cost_usd`.
 //!
 //! For example, a prepaid customer has no balance, and a pack of 100 calls that cost $2 each. A spend of 60 calls
 //! asks its limit for nothing. A spend of 101 calls would ask for the $2 that the pack does not pay.
@@ -9,7 +9,7 @@ use super::Step;
 use super::charge::Admission;
 use crate::decide::Context;
 use crate::money::{COST, CreditKind, Phase};
-use crate::{Place, Quota, ResourceKind, ScopeId, rules};
+use crate::{Amount, Place, Quota, ResourceKind, ScopeId, rules};
 
 /// Notes on each charge of `cost_usd` how much of it packs pay.
 #[inline]
@@ -45,10 +45,12 @@ pub(super) fn deduct(cx: Context<'_>, step: &mut Step<'_>, admission: Admission)
             }
         }
     }
-    // A limit that carries its overage would take the cost of the pack from the next periods.
-    let keeps_no_overage = |quota: &Quota| !quota.policy.timing().carry_overage;
+    // A limit above 0 bounds all use, whoever pays. Carried overage would turn the cost of the pack into debt.
+    let is_prepaid = |quota: &Quota| {
+        quota.policy.effective().is_some_and(Amount::is_zero) && !quota.policy.timing().carry_overage
+    };
     for charge in
-        step.charges.iter_mut().filter(|it| it.resource == cost && it.quota().is_some_and(keeps_no_overage))
+        step.charges.iter_mut().filter(|it| it.resource == cost && it.quota().is_some_and(is_prepaid))
     {
         charge.paid_by_packs = paid.get(&charge.scope.id).copied().unwrap_or(0);
     }

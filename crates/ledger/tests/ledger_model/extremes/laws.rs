@@ -66,7 +66,7 @@ impl Journal {
             Body::Resized { hold, .. } | Body::Released { hold, .. } => {
                 state.hold(*hold).unwrap().lines.len() > 1
             }
-            Body::ResourceUpdated(_) => {
+            _ if super::money::raises_decimals(event) => {
                 self.paid.values_mut().chain(self.counted.values_mut()).for_each(|units| *units = UNKNOWN);
                 return state.evolve(event);
             }

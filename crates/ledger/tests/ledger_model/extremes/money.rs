@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_ledger::event::{OverrunReason, Touched};
 use quorate_ledger::money::{CreditKind, Phase};
-use quorate_ledger::{Body, Event, Labels, LogTime, State};
+use quorate_ledger::{Amount, Body, Event, Labels, LogTime, State};
 
 use super::laws::{Place, units};
 
@@ -21,6 +21,13 @@ fn spent(state: &State, (scope, budget): Place) -> i128 {
         .sum()
 }
 
+pub fn raises_decimals(event: &Event) -> bool {
+    match &event.body {
+        Body::ClusterUpgraded { raised, .. } => !raised.is_empty(),
+        body => matches!(body, Body::ResourceUpdated(_)),
+    }
+}
+
 /// Checks an event around its `fold`: the payments in events sum to the spent credits.
 pub fn keeping_accounts(state: &mut State, event: &Event, fold: impl FnOnce(&mut State)) {
     let mut expected: BTreeMap<_, _> = wallets(state).map(|place| (place, spent(state, place))).collect();
@@ -35,7 +42,7 @@ pub fn keeping_accounts(state: &mut State, event: &Event, fold: impl FnOnce(&mut
     check_label_caps(state, event);
     for place in wallets(state) {
         check_wallet(state, place, event.time);
-        if !matches!(event.body, Body::ResourceUpdated(_)) {
+        if !raises_decimals(event) {
             assert_eq!(spent(state, place), expected.remove(&place).unwrap_or(0), "{event:#?}");
         }
     }
@@ -154,6 +161,20 @@ fn check_room(state: &State, event: &Event, touched: &Touched) {
         assert!(window.used.units() + needed <= cap.amount.units(), "over {cap:?}: {event:#?}");
     }
     let Some((limit, meter)) = quota.effective().zip(quota.credits_at(event.time)) else { return };
+    let is_backdated = standing.period.is_some_and(|period| !is_within(state, event, period.start));
+    let draws_pack = event.touched.iter().filter(|other| other.resource != touched.resource).any(|other| {
+        state.account(other.scope, other.resource).is_some()
+            && state
+                .credits(other.scope, other.resource)
+                .iter()
+                .any(|it| it.terms.kind == CreditKind::Payment)
+    });
+    // Backdated usage is not of this period, and a prepaid customer has paid for its pack.
+    let is_prepaid = quota.policy.effective().is_some_and(Amount::is_zero);
+    let is_exempt = if is_prepaid { draws_pack } else { is_backdated };
+    if state.version() >= 17 && is_exempt {
+        return;
+    }
     let used = standing.used.units() - standing.period.map_or(0, |period| period.rolled_over.units());
     let bursts = quota.policy.terms().burst.is_some_and(|burst| used + needed <= burst.units());
     assert!(
