@@ -69,7 +69,7 @@ async fn a_folder_of_any_kubernetes_objects_is_imported() {
     );
     let pruning = format!("apply -f {} --under eu --prune", folder.display());
     shell.failure(&pruning, 2, &["k/sub would be skipped"]).await;
-    shell.answer(&format!("{pruning} -R")).await;
+    assert_eq!(shell.run(&format!("{pruning} -R")).await.code, Some(0));
     apply(&shell, &format!("{} --under eu -R", folder.display())).await;
     for (resource, limit) in
         [("memory_gb", "2.899102925"), ("vcpus", "0.001"), ("secrets", "1024"), ("pods", "3")]

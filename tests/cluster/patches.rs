@@ -149,7 +149,7 @@ async fn an_exported_quota_follows_its_tier_in_another_cluster_with_its_exceptio
         flag(copy.json(&format!("{admin} auth key create {name} --role manager --scope {scope}")).await)
     };
     let file = save(&copy, "soft.yaml", plan("soft: 5"));
-    copy.failure(&format!("{} apply -f {file}", manager("own", "llm/u1").await), 6, &["quotas"]).await;
+    copy.failure(&format!("{} apply -f {file}", manager("own", "llm/u1").await), 6, &["own_limit"]).await;
     apply(&copy, &format!("{file} {}", manager("above", "llm").await)).await;
 }
 

@@ -146,7 +146,7 @@ scenario(
       await link(page, "Draft").click();
       await sees(card(page, "Discounts"), "no discount");
       await admin.change("Give a discount", { Amount: "12", Name: "goodwill" }, "discount goodwill of $12.00");
-      await sees(card(page, "Total"), "Credits applied-$12.00", "Amount due$18.00");
+      await sees(card(page, "Total"), "Discounts-$12.00", "Amount due$18.00");
       assert.deepEqual(await violations(page), []);
       await page.emulateMedia({ media: "print" });
       await gone(card(page, "Discounts"));

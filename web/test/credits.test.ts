@@ -11,6 +11,7 @@ scenario("caps, credits and actual use show, and a new limit keeps the caps", {}
   const policy = { limit: "10", caps: ["50/1000w"], rate: "100/1s", rate_refund: true };
   const { id, caps } = await node.call<Quota>("POST", "/quotas", { ...budget, ...policy });
   await node.call("PUT", "/prices/api_calls", { amount: "0.5", labels: { model: "large" } });
+  await node.call("PUT", "/prices/api_calls", { amount: "0" });
   await node.call("POST", "/scopes/acme%2Fml/quotas/api_calls/credits", { name: "payment-1", amount: "90" });
   const { hold_id } = await node.call<{ hold_id: number }>("POST", "/holds", { lines: lines("5") });
   await node.call("POST", `/holds/${hold_id}/commit`, { lines: lines("30"), actual: true });
@@ -61,10 +62,10 @@ scenario("a reached cap shows in lists, and money has its sign", {}, async (page
     ["tree?scope=llm", "Quotas", "Cap reached"],
     ["", "Fullest quotas", "No headroom"],
     ["tree", "Scopes", "No headroom"],
-    ["alerts", "Firing", "($60.03 of $100.00)"],
+    ["alerts", "Firing", "($60.03 of $60.03)"],
   ] as const) {
     await page.goto(`/#/${path}`);
     await sees(card(page, name), text);
   }
-  await page.getByTitle("$60.031").waitFor();
+  await page.getByTitle("$60.031").first().waitFor();
 });

@@ -315,7 +315,8 @@ async fn a_tenant_sees_neither_the_credits_above_it_nor_the_items_beside_it() {
 async fn the_request_that_creates_a_scope_is_told_of_its_clamp() {
     let (cluster, admin, _) = priced(1).await;
     let consumer = admin.key(&cluster, "consumer", "acme").await;
-    admin.json("quota set acme vcpus 1").await;
+    // The existing child takes 2 of them.
+    admin.json("quota set acme vcpus 3").await;
     admin.json("scope update acme --child-policy sum-within-parent").await;
     admin.json("scope update acme --default-template free --auto-create 5").await;
     consumer.sees("reserve acme/new:vcpus=1", &["note: acme/new vcpus was clamped to 1"]).await;

@@ -17,7 +17,7 @@ async fn a_flood_of_keyed_rejections_refuses_only_its_tenant() {
     let keyed = |scope: &str, amount: &str, key: u32| json!({"key": key.to_string(), "lines": [{"scope": scope, "resource": "memory_gb", "amount": amount}]});
     for key in 0..30 {
         let denial = one.call("Reserve", keyed("one", "2", key)).await;
-        assert!(denial.body.to_string().contains("DENIED"), "a denial takes no key: {denial:?}");
+        assert!(denial.body.to_string().contains("short by 1"), "a denial takes no key: {denial:?}");
     }
     for key in 0..30 {
         let answer = one.call("Reserve", keyed("one/missing", "1", key)).await;

@@ -389,6 +389,7 @@ async fn a_limit_above_blocks_without_its_figures_or_holders() {
     admin
         .batch(json!([{"create_scope": {"path": "org"}}, {"set_quota": set_quota("org", "memory_gb", 150)}]))
         .await;
+    admin.ok("SetQuota", set_quota("org", "vcpus", 1_000)).await;
     let mut first = Tenant::new(&admin, "org", "first", 0).await;
     let second = Tenant::new(&admin, "org", "second", 0).await;
     admin
@@ -408,8 +409,9 @@ async fn a_limit_above_blocks_without_its_figures_or_holders() {
         assert_eq!((text(&blocking["scope"]), text(&blocking["rule"])), ("org", "RULE_HIDDEN"));
     }
     let view = first.ask("GetConsumerView", json!({"scope": "org/first"})).await.body;
-    let is_hidden =
-        |quota: &Value| (text(&quota["resource"]) == "memory_gb") == (quota["hidden_limit"] == true);
+    let is_hidden = |quota: &Value| {
+        ["memory_gb", "vcpus"].contains(&text(&quota["resource"])) == (quota["hidden_limit"] == true)
+    };
     assert!(view["quotas"].as_array().unwrap().iter().all(is_hidden), "{view}");
     let booking = json!({"lines": memory("org/first", 80), "start_ms": 4_u64 << 40, "end_ms": (4_u64 << 40) + 3_600_000});
     first.ask("CreateBooking", booking).await;

@@ -7,7 +7,7 @@ use crate::decide::decimals::coarse_resources;
 use crate::money::COST;
 use crate::tree::{ChildPolicy, Raised, Template};
 use crate::value::version::Version;
-use crate::{Name, Policy, ResourceKind, Scope, State};
+use crate::{Amount, Name, Policy, ResourceKind, Scope, State};
 
 /// Most things that one change names.
 const MAX_NAMED: usize = 20;
@@ -125,7 +125,7 @@ fn decimals(state: &State) -> Vec<UpgradeChange> {
 fn tiers(state: &State) -> Option<UpgradeChange> {
     let limit_on_cost = |state: &State, tier: &Template| {
         let policy = tier.policy(state.tree.last_resource(COST)?);
-        policy.and_then(Policy::effective).map(|limit| limit.number())
+        policy.and_then(Policy::effective).map(Amount::number)
     };
     let scopes = state.trees().flat_map(|root| state.subtree(root.id));
     let applied = scopes.filter_map(|scope| Some(&scope.template.as_deref()?.template));

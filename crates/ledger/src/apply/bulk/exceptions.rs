@@ -23,8 +23,8 @@ impl Parts<'_> {
         if self.state.exceptions_at((id, resource)) == Some(&wanted) {
             return Ok(());
         }
-        // A dormant exception takes effect later without a check, so a scope must not declare its own.
-        self.permit(|may| may.quota(path.parent().as_ref().unwrap_or(path)))?;
+        // A dormant exception takes effect later without a check, so this is checked even if the policy stays as it is.
+        self.permit(|may| may.quota(path))?;
 
         let (state, scope) = (&*self.state, self.state.scope(id));
         let template =

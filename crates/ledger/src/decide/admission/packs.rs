@@ -8,7 +8,7 @@ use std::collections::BTreeMap;
 use super::Step;
 use super::charge::Admission;
 use crate::decide::Context;
-use crate::money::{COST, CreditKind, Phase};
+use crate::money::{COST, Credit, CreditKind, Phase};
 use crate::{Amount, Place, Quota, ResourceKind, ScopeId, rules};
 
 /// Notes on each charge of `cost_usd` how much of it packs pay.
@@ -72,7 +72,7 @@ fn units_from_packs(
     {
         return 0;
     }
-    let balance: i128 = credits().filter(|credit| credit.phase == Phase::Active).map(|it| it.unspent()).sum();
+    let balance: i128 = credits().filter(|credit| credit.phase == Phase::Active).map(Credit::unspent).sum();
     let position = cx.state.position(place, cx.now);
     let start = position.overage().min(0) + position.held + earlier;
     ((start + growth).min(balance) - start.max(0)).max(0)

@@ -12,6 +12,8 @@ use quorate_ledger::{
 };
 use rust_decimal::Decimal;
 
+use super::money::{predates_period, raises_decimals};
+
 pub type Place = (ScopeId, ResourceId);
 
 /// Stands for a balance that the events do not tell.
@@ -66,7 +68,7 @@ impl Journal {
             Body::Resized { hold, .. } | Body::Released { hold, .. } => {
                 state.hold(*hold).unwrap().lines.len() > 1
             }
-            _ if super::money::raises_decimals(event) => {
+            _ if raises_decimals(event) => {
                 self.paid.values_mut().chain(self.counted.values_mut()).for_each(|units| *units = UNKNOWN);
                 return state.evolve(event);
             }
@@ -80,6 +82,9 @@ impl Journal {
             event.cause.request().is_some() && (is_move || own.values().any(|units| *units != 0));
         state.evolve(event);
         for (place, before) in before {
+            if predates_period(state, event, place) {
+                continue;
+            }
             let own = || {
                 own.iter()
                     .filter(|(spender, _)| spender.1 == place.1)

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 
 use quorate_ledger::event::{OverrunReason, Touched};
 use quorate_ledger::money::{CreditKind, Phase};
-use quorate_ledger::{Amount, Body, Event, Labels, LogTime, State};
+use quorate_ledger::{Amount, Body, Event, Labels, LogTime, Quota, State};
 
 use super::laws::{Place, units};
 
@@ -150,6 +150,21 @@ fn is_within(state: &State, event: &Event, start: LogTime) -> bool {
     state.version() < 16 || event.details.spent_at.is_none_or(|time| start <= time)
 }
 
+fn is_prepaid(quota: &Quota) -> bool {
+    quota.policy.effective().is_some_and(Amount::is_zero)
+}
+
+/// From version 17 on, backdated usage counts in no later period, unless the quota is prepaid.
+pub fn predates_period(state: &State, event: &Event, (scope, budget): Place) -> bool {
+    let Some(quota) = state.account(scope, budget).and_then(|account| account.quota.as_ref()) else {
+        return false;
+    };
+    state.version() >= 17
+        && matches!(&event.body, Body::Consumed(spend) if spend.hold.is_none())
+        && !is_prepaid(quota)
+        && quota.period_at(event.time).is_some_and(|period| !is_within(state, event, period.start))
+}
+
 /// A grant fits each cap, and either the burst or the rest of the allowance with the credits.
 fn check_room(state: &State, event: &Event, touched: &Touched) {
     let Some(account) = state.account(touched.scope, touched.resource) else { return };
@@ -161,7 +176,6 @@ fn check_room(state: &State, event: &Event, touched: &Touched) {
         assert!(window.used.units() + needed <= cap.amount.units(), "over {cap:?}: {event:#?}");
     }
     let Some((limit, meter)) = quota.effective().zip(quota.credits_at(event.time)) else { return };
-    let is_backdated = standing.period.is_some_and(|period| !is_within(state, event, period.start));
     let draws_pack = event.touched.iter().filter(|other| other.resource != touched.resource).any(|other| {
         state.account(other.scope, other.resource).is_some()
             && state
@@ -169,10 +183,10 @@ fn check_room(state: &State, event: &Event, touched: &Touched) {
                 .iter()
                 .any(|it| it.terms.kind == CreditKind::Payment)
     });
-    // Backdated usage is not of this period, and a prepaid customer has paid for its pack.
-    let is_prepaid = quota.policy.effective().is_some_and(Amount::is_zero);
-    let is_exempt = if is_prepaid { draws_pack } else { is_backdated };
-    if state.version() >= 17 && is_exempt {
+    // A prepaid customer has paid for its pack.
+    if state.version() >= 17 && is_prepaid(quota) && draws_pack
+        || predates_period(state, event, (touched.scope, touched.resource))
+    {
         return;
     }
     let used = standing.used.units() - standing.period.map_or(0, |period| period.rolled_over.units());
