@@ -25,6 +25,13 @@ HIDDEN = [
     *(f"run --notice-signal SIG{name}" for name in ("HUP", "INT", "TERM", "USR1", "USR2", "URG")),
     "quota list --output JSON",
 ]
+# The changelog has an upgrade step for each of these.
+INTENDED = {
+    "quorate quota set --enforcement: no longer defaults to enforce",
+    "quorate quota set --on-reduce: no longer defaults to freeze",
+    "quorate quota set --tz: no longer defaults to UTC",
+    "quorate refund --job: removed",
+}
 PAGES = {
     "/": "text/html",
     "/assets/app.css": "text/css",
@@ -53,7 +60,8 @@ def assert_compatible(name, current, breaks):
     baseline = ROOT / "tests/compat/baseline" / name
     if os.environ.get("QUORATE_RECORD"):
         baseline.write_bytes(gzip.compress(json.dumps(current, indent=1).encode(), mtime=0))
-    if found := list(breaks(json.loads(gzip.decompress(baseline.read_bytes())), current)):
+    broken = breaks(json.loads(gzip.decompress(baseline.read_bytes())), current)
+    if found := [it for it in broken if it not in INTENDED]:
         pytest.fail("\n".join(found), pytrace=False)
 
 
