@@ -94,16 +94,22 @@ def test_real_nodes_answer_as_they_do_single_calls(cluster, run_async):
     lines = [{"scope": path, "resource": "vcpus", "amount": "1"} for path in (scope, scope, "missing", "a//b")] * 75
     requests = [v1.ReserveRequest(lines=[line], key=f"{scope}-{n}") for n, line in enumerate(lines)]
 
+    def details(result):
+        # A denial uses up no key, so each one has a revision of its own.
+        if isinstance(result, Denied):
+            return result.rejection
+        return vars(result) if isinstance(result, Exception) else None
+
     async def send(**options):
         async with AsyncClient(cluster.urls, **cluster.options, **options) as client:
             await client.call(rpc.Cluster.GetTime, v1.GetTimeRequest())
             calls = (client.call(rpc.Ledger.Reserve, request) for request in requests)
             results = await asyncio.gather(*calls, return_exceptions=True)
-        return [(type(it), str(it), vars(it) if isinstance(it, Exception) else None) for it in results]
+        return [(type(it), str(it), details(it)) for it in results]
 
     kinds = [kind for kind, *_ in run_async(send())]
     assert (kinds.count(v1.ReserveResponse), kinds.count(Denied)) == (100, 50)
-    # Both are replays, so even their revisions are equal.
+    # The others are replays, so even their revisions are equal.
     assert run_async(send()) == run_async(send(coalesce=False))
 
 

@@ -50,8 +50,10 @@ describe("three real nodes", () => {
       );
     await usage();
     assert.equal((await send(client)).filter(({ reason }) => reason?.reason === "DENIED").length, 50);
-    // Both are replays, so even their revisions are equal.
-    assert.deepEqual(await send(client), await send(cluster.client(t, { coalesce: false })));
+    // A denial uses up no key, so each has a revision of its own. The others are replays, with equal revisions.
+    const answers = async (sender) =>
+      (await send(sender)).map((answer) => (answer.reason?.reason === "DENIED" ? answer.reason.rejection : answer));
+    assert.deepEqual(await answers(client), await answers(cluster.client(t, { coalesce: false })));
     assert.equal((await usage()).held, "100");
   });
 
