@@ -44,6 +44,7 @@ pub struct ReconcileArgs {
 impl ReconcileArgs {
     pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let (inventory, source) = self.inventory.read::<v1::Inventory>()?;
+        let has_items = !inventory.items.is_empty();
         let request = v1::ReconcileRequest {
             scope: self.scope,
             revision: inventory.revision,
@@ -66,8 +67,9 @@ impl ReconcileArgs {
         }
         let response =
             Box::pin(context.client.reconcile(request)).await.map_err(|error| source.locate(&[], error))?;
-        context.output.show(&response, |response| text(response, self.apply))?;
-        if response.rejected > 0 || is_of_others(&response) {
+        let is_of_others = has_items && is_of_others(&response);
+        context.output.show(&response, |response| text(response, self.apply, is_of_others))?;
+        if response.rejected > 0 || is_of_others {
             Err(Failure::Answered(CONFLICT))
         } else if !self.apply && has_drift(&response) {
             Err(Failure::Answered(DIFFERS))
@@ -77,7 +79,7 @@ impl ReconcileArgs {
     }
 }
 
-/// Whether only other principals have holds there, which means that `--principal` is missing or wrong.
+/// Whether only other principals have holds there. For an inventory with items, that means that `--principal` is missing or wrong.
 fn is_of_others(response: &v1::ReconcileResponse) -> bool {
     response.matching == 0
         && !has_drift(response)
@@ -88,7 +90,7 @@ fn has_drift(response: &v1::ReconcileResponse) -> bool {
     response.leaked > 0 || response.missing > 0 || response.differing > 0 || response.rejected > 0
 }
 
-fn text(response: &v1::ReconcileResponse, is_applied: bool) -> String {
+fn text(response: &v1::ReconcileResponse, is_applied: bool, is_of_others: bool) -> String {
     let v1::ReconcileResponse { revision, leaked, missing, differing, matching, .. } = *response;
     let mut lines = Vec::new();
     if has_drift(response) {
@@ -102,7 +104,7 @@ fn text(response: &v1::ReconcileResponse, is_applied: bool) -> String {
             lines.push(format!("and {} more keys", response.drift_omitted));
         }
         lines.push(format!("\n{leaked} leaked, {missing} missing, {differing} differing, {matching} matching at revision {revision}"));
-    } else if is_of_others(response) {
+    } else if is_of_others {
         lines.push(format!("nothing was compared at revision {revision}"));
     } else {
         lines.push(format!("no drift: {matching} matching at revision {revision}"));
