@@ -38,6 +38,7 @@ fn main() -> ExitCode {
         );
     }
     let line = cli::parse();
+    line.command.restrict_new_files();
     let ended = match &line.command {
         Command::Start(arguments) => start(arguments),
         Command::Dev(arguments) => dev::run(arguments, &line.global.endpoints),

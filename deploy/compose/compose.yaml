@@ -12,6 +12,8 @@ x-quorate: &quorate
 
 x-node: &node
   <<: *quorate
+  environment:
+    QUORATE_INSECURE: "1"
   restart: unless-stopped
   stop_grace_period: 1m
   healthcheck:

@@ -16,6 +16,7 @@ webhooks:
         namespace: quorate
         name: quorate-kube
         port: 8443
+        # With --webhook-secret-file, every path begins with the secret: /SECRET/mutate
         path: /mutate
       caBundle: ""
     namespaceSelector:

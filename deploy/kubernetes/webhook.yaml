@@ -10,11 +10,12 @@ webhooks:
     failurePolicy: Fail
     timeoutSeconds: 10
     clientConfig:
-      # Outside the cluster, in place of the service: url: https://HOST:8443/validate
+      # Outside the cluster, in place of the service: url: https://HOST:8443/SECRET/validate
       service:
         namespace: quorate
         name: quorate-kube
         port: 8443
+        # With --webhook-secret-file, every path begins with the secret: /SECRET/validate
         path: /validate
       # The CA of --webhook-cert: base64 -w0 ca.crt
       caBundle: ""

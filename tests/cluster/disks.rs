@@ -233,7 +233,7 @@ async fn with_tools_a_node_refuses_early_admits_releases_stops_when_its_disk_is_
     let directory = Directory::new();
     let mut node = Node::new(directory.path(), 1);
     let Some(disk) = SmallDisk::at(&node.data_dir, 384) else { return skip() };
-    let raft = "checkpoint_interval_ms = 100\n[disk]\nreserve_bytes = 67108864";
+    let raft = "checkpoint_interval_ms = 100\nflush_after_events = 1\n[disk]\nreserve_bytes = 67108864";
     let settings = Settings { nodes: 1, raft, ..Settings::default() };
     node.write_config("test", &[node.member()], &settings);
     node.under = disk.enter();

@@ -590,6 +590,7 @@ fn config(node: usize, first: usize, raft: RaftSettings) -> Config {
         members: if node < first { members.collect() } else { Vec::new() },
         max_clock_step_ms: u64::try_from(MAX_CLOCK_STEP.as_millis()).expect("a small number"),
         raft,
+        insecure: true,
         ..Config::new(CLUSTER, member(node).node_id, &clients, &peers)
     }
 }

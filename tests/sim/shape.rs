@@ -63,6 +63,8 @@ impl Shape {
             snapshot_after_bytes: RaftSettings::default().snapshot_after_bytes,
             keep_entries: random.random_range(1..=snapshot_after_entries / 2),
             checkpoint_interval_ms: random.random_range(200..=1_500),
+            // Often, so that a crash finds any state on the disk.
+            flush_after_events: 1,
             // As few as are worth it, mostly.
             keyframe_after_events: if random.random_ratio(3, 4) { 1 } else { random.random_range(2..200) },
         };

@@ -23,7 +23,8 @@ export class Nodes {
     if (endpoints.length === 0) throw new TypeError("endpoints is empty");
     const authorization = authorizationOf(options);
     this.tokenMayChange = typeof token === "function" || options.tokenFile !== undefined;
-    const secure = tls !== undefined || endpoints.some((endpoint) => /^\s*https:\/\//i.test(endpoint));
+    const hasToken = token !== undefined || options.tokenFile !== undefined;
+    const secure = tls !== undefined || endpoints.some((endpoint, index) => needsTls(endpoint, index, hasToken));
     const channelTls = secure ? (tls ?? {}) : undefined;
     this.#connections = endpoints
       .map(addressOf)
@@ -50,6 +51,13 @@ export class Nodes {
     this.#closed.abort(new FaultError("CLIENT_CLOSED", "the client is closed"));
     for (const connection of this.#connections) connection.close();
   }
+}
+
+/** A token leaves this machine in plaintext only to an endpoint that begins with `http://`. */
+function needsTls(endpoint: string, index: number, hasToken: boolean): boolean {
+  const scheme = /^\s*(https?):\/\//i.exec(endpoint)?.[1];
+  if (scheme) return scheme.toLowerCase() === "https";
+  return hasToken && !/^(localhost|127(\.\d+){3}|\[::1\]):/i.test(addressOf(endpoint, index));
 }
 
 function addressOf(endpoint: string, index: number): string {

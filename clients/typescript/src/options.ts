@@ -7,7 +7,10 @@ export interface ClientOptions {
   token?: string | (() => string);
   /** In place of `token`: a file that is read for each attempt. */
   tokenFile?: string;
-  /** PEM contents. This option, or one `https://` endpoint, turns TLS on for all endpoints. */
+  /**
+   * PEM contents. This option, or one `https://` endpoint, turns TLS on for all endpoints. So does a token, if an
+   * endpoint beyond loopback does not begin with `http://`.
+   */
   tls?: { ca?: string | Uint8Array; cert?: string | Uint8Array; key?: string | Uint8Array };
   /** Recorded in events: on whose behalf commands are sent. */
   actor?: string;

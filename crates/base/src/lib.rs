@@ -8,6 +8,7 @@
 #![warn(unreachable_pub, clippy::unwrap_used)]
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
+pub mod address;
 pub mod build_info;
 pub mod planted;
 

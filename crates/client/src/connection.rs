@@ -29,7 +29,8 @@ const KEEPALIVE_TIMEOUT: Duration = Duration::from_secs(1);
 /// How much of a watch may lie here unread.
 const WATCH_BYTES: u32 = 1 << 20;
 
-/// The largest window of HTTP/2.
+/// The largest window of HTTP/2. Each stream has a small window of its own. The connection gets this one, because h2
+/// ends a connection once its unread small frames cost half of its window.
 const MOST_WINDOW_BYTES: u32 = (1 << 31) - 1;
 
 /// Connections are kept at least so long, however many calls fail on them.
@@ -87,15 +88,12 @@ impl Connection {
         }
     }
 
-    /// A connection has room for so many bytes that nobody has taken yet: on one of their own, with room for all of
-    /// them, watches that are not read hold up neither each other nor any call.
+    /// Watches have a connection of their own, so that one which is not read delays no call.
     pub(super) fn channel_for_watches(&self) -> Channel {
         match self {
             Self::Lazy(lazy) => {
-                let connect = || {
-                    let settings = lazy.settings.clone().initial_stream_window_size(WATCH_BYTES);
-                    connect(&settings.initial_connection_window_size(MOST_WINDOW_BYTES), lazy)
-                };
+                let connect =
+                    || connect(&lazy.settings.clone().initial_stream_window_size(WATCH_BYTES), lazy);
                 lazy.channels().watches.get_or_insert_with(connect).clone()
             }
             Self::Made(channel) => channel.clone(),
@@ -220,6 +218,7 @@ pub fn channel_settings(address: &str) -> Result<Endpoint, ClientError> {
     Ok(endpoint
         .connect_timeout(CONNECT_TIMEOUT)
         .http2_max_header_list_size(HEADER_BYTES)
+        .initial_connection_window_size(MOST_WINDOW_BYTES)
         .tcp_nodelay(true)
         .http2_keep_alive_interval(KEEPALIVE_INTERVAL)
         .keep_alive_timeout(KEEPALIVE_TIMEOUT)

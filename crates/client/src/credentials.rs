@@ -3,10 +3,14 @@
 use std::fmt;
 use std::path::{Path, PathBuf};
 
+use quorate_base::address::is_loopback;
+
 use super::bearer::Bearer;
+use super::connection::bare;
 use super::{Client, ClientError};
 
-/// A token, and what TLS needs. TLS is used when an endpoint begins with `https://` or a certificate is given.
+/// A token, and what TLS needs. TLS is used when an endpoint begins with `https://` or a certificate is given. With a
+/// token, it is also used for an endpoint beyond loopback, unless that begins with `http://`.
 #[derive(Clone, Default)]
 #[non_exhaustive]
 pub struct Credentials {
@@ -37,7 +41,13 @@ impl Credentials {
         self.ca_certificate.is_some()
             || self.client_certificate.is_some()
             || endpoints.iter().any(|it| has_scheme(it, "https"))
+            || self.has_token() && endpoints.iter().any(|endpoint| needs_tls_for_token(endpoint))
     }
+}
+
+/// Whether the endpoint is beyond loopback, and does not ask for plaintext.
+pub(super) fn needs_tls_for_token(endpoint: &str) -> bool {
+    !has_scheme(endpoint, "http") && !is_loopback(bare(endpoint.trim()))
 }
 
 pub(super) fn has_scheme(endpoint: &str, scheme: &str) -> bool {
@@ -55,9 +65,10 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`ClientError::Invalid`] when the text cannot be a token.
+    /// [`ClientError::Invalid`] when the text cannot be a token, or when the client has no TLS and an endpoint beyond
+    /// loopback does not begin with `http://`.
     pub fn with_token(&self, token: &str) -> Result<Self, ClientError> {
-        Bearer::fixed(token).map(|bearer| self.with_bearer(bearer))
+        self.with_bearer(Bearer::fixed(token)?)
     }
 
     /// As [`Client::with_token`], with the token that a file has at each attempt. While the file is missing or empty,
@@ -67,10 +78,39 @@ impl Client {
     ///
     /// [`ClientError::Invalid`] when the file has no token now.
     pub fn with_token_file(&self, path: impl AsRef<Path>) -> Result<Self, ClientError> {
-        Bearer::from_file(path.as_ref()).map(|bearer| self.with_bearer(bearer))
+        self.with_bearer(Bearer::from_file(path.as_ref())?)
     }
 
-    fn with_bearer(&self, bearer: Bearer) -> Self {
-        Self { bearer: Some(bearer), discovers: self.discovers && self.inner.nodes.use_tls(), ..self.clone() }
+    fn with_bearer(&self, bearer: Bearer) -> Result<Self, ClientError> {
+        let nodes = &self.inner.nodes;
+        if nodes.would_leak_token() {
+            let problem =
+                "it would be sent in plaintext; use TLS, or begin each endpoint with http:// to allow that";
+            return Err(invalid("token", problem));
+        }
+        Ok(Self { bearer: Some(bearer), discovers: self.discovers && nodes.use_tls(), ..self.clone() })
+    }
+}
+
+#[cfg(test)]
+mod tests {
+    use super::*;
+    use crate::ClientOptions;
+
+    #[test]
+    fn a_token_leaves_the_machine_in_plaintext_only_to_an_endpoint_with_http() {
+        let with_token = Credentials { token: Some("qrt_0".to_owned()), ..Credentials::default() };
+        for (endpoints, needs_tls) in [
+            ("q1.example.org:7101", true),
+            ("localhost:7101,192.0.2.1:7101", true),
+            ("HTTP://q1.example.org:7101/", false),
+            ("localhost:7101, 127.0.0.2:7101,[::1]:7101", false),
+        ] {
+            let endpoints: Vec<_> = endpoints.split(',').map(str::to_owned).collect();
+            assert_eq!(with_token.use_tls(&endpoints), needs_tls, "{endpoints:?}");
+            assert!(!Credentials::default().use_tls(&endpoints), "{endpoints:?}");
+            let plaintext = Client::new(&endpoints, ClientOptions::default()).expect("a client");
+            assert_eq!(plaintext.with_token("qrt_0").is_err(), needs_tls, "{endpoints:?}");
+        }
     }
 }

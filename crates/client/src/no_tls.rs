@@ -8,6 +8,9 @@ pub(super) enum Tls {}
 
 impl Tls {
     pub(super) fn new(_: &Credentials) -> Result<Self, ClientError> {
-        Err(invalid("credentials", "TLS needs the feature `tls` of the crate quorate"))
+        Err(invalid(
+            "credentials",
+            "TLS needs the feature `tls` of the crate quorate; for plaintext, write http://HOST:PORT",
+        ))
     }
 }

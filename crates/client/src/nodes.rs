@@ -12,7 +12,7 @@ use tonic::transport::Channel;
 
 use super::ClientError;
 use super::connection::{Connection, bare, invalid};
-use super::credentials::has_scheme;
+use super::credentials::{has_scheme, needs_tls_for_token};
 use super::tls::Tls;
 
 /// No discovered node has this number.
@@ -29,6 +29,7 @@ pub(super) struct Nodes {
     fallback: AtomicUsize,
     failures: Arc<Notify>,
     tls: Option<Tls>,
+    would_leak_token: bool,
 }
 
 #[derive(Debug)]
@@ -67,7 +68,13 @@ impl Nodes {
             text => Node::at(bare(text), tls.as_ref()),
         };
         let given = endpoints.iter().map(node).collect::<Result<_, _>>()?;
-        Ok(Self { tls, ..Self::of(given)? })
+        let would_leak_token = tls.is_none() && endpoints.iter().any(|text| needs_tls_for_token(text));
+        Ok(Self { tls, would_leak_token, ..Self::of(given)? })
+    }
+
+    /// Whether a token would leave this machine in plaintext, although no endpoint asks for that.
+    pub(super) fn would_leak_token(&self) -> bool {
+        self.would_leak_token
     }
 
     pub(super) fn use_tls(&self) -> bool {
@@ -95,6 +102,7 @@ impl Nodes {
             fallback: AtomicUsize::new(NO_FALLBACK),
             failures: Arc::default(),
             tls: None,
+            would_leak_token: false,
         })
     }
 

@@ -6,7 +6,7 @@ use std::time::Duration;
 
 use rustls::pki_types::pem::PemObject;
 use rustls::pki_types::{CertificateDer, PrivateKeyDer, ServerName};
-use rustls::{ClientConfig, RootCertStore};
+use rustls::{CertificateError, ClientConfig, RootCertStore};
 use tokio::io::AsyncBufReadExt as _;
 use tokio::net::TcpStream;
 use tokio_rustls::TlsConnector;
@@ -64,7 +64,7 @@ impl Tls {
             ServerName::try_from(host.trim_matches(['[', ']']).to_owned()).map_err(io::Error::other)?;
         let has_certificate = self.0.client_auth_cert_resolver.has_certs();
         let connected = TlsConnector::from(self.0).connect(name, stream).await;
-        let mut stream = connected.map_err(|error| io::Error::other(format!("TLS handshake: {error}")))?;
+        let mut stream = connected.map_err(|error| handshake_failure(&error))?;
         // TLS 1.3 refuses a client certificate after the handshake, and hyper drops an alert that precedes a request.
         if has_certificate && let Ok(first) = tokio::time::timeout(SETTINGS_TIMEOUT, stream.fill_buf()).await
         {
@@ -72,4 +72,15 @@ impl Tls {
         }
         Ok(stream)
     }
+}
+
+fn handshake_failure(error: &io::Error) -> io::Error {
+    let advice = match error.get_ref().and_then(|cause| cause.downcast_ref()) {
+        Some(rustls::Error::InvalidCertificate(CertificateError::UnknownIssuer)) => {
+            "; give the cluster's CA certificate (--ca-cert)"
+        }
+        Some(rustls::Error::InvalidMessage(_)) => "; for a node without TLS, write http://HOST:PORT",
+        _ => "",
+    };
+    io::Error::other(format!("TLS handshake: {error}{advice}"))
 }

@@ -11,7 +11,7 @@ use super::{Corrupt, rows};
 
 /// SHA-256 over all rows in order, each with its format byte, which its length before it counts. How they are
 /// spread over records makes no difference.
-#[derive(Debug, Clone, Copy, PartialEq, Eq)]
+#[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct StateDigest([u8; 32]);
 
 impl StateDigest {

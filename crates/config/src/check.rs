@@ -231,6 +231,7 @@ fn check_raft(raft: &RaftSettings, problems: &mut Problems) {
         ("raft.snapshot_after_entries", raft.snapshot_after_entries),
         ("raft.keep_entries", raft.keep_entries),
         ("raft.checkpoint_interval_ms", raft.checkpoint_interval_ms),
+        ("raft.flush_after_events", raft.flush_after_events),
         ("raft.keyframe_after_events", raft.keyframe_after_events),
     ] {
         if value == 0 {

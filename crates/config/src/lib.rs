@@ -71,6 +71,10 @@ pub struct StartArgs {
     /// Where REST, the dashboard and metrics are served, instead of `http.listen`
     #[arg(long, env = "QUORATE_HTTP_LISTEN", value_name = "HOST:PORT")]
     pub http_listen: Option<String>,
+
+    /// Serve beyond loopback without TLS or authentication, instead of `insecure`
+    #[arg(long, env = "QUORATE_INSECURE", value_parser = clap::builder::BoolishValueParser::new())]
+    pub insecure: bool,
 }
 
 /// Everything a node is told before it starts. From [`load`] it is valid.
@@ -112,6 +116,8 @@ pub struct Config {
     /// How long usage over time is kept.
     pub usage: UsageSettings,
     pub costs: CostSettings,
+    /// Whether ports beyond loopback may lack TLS or authentication.
+    pub insecure: bool,
     /// TLS, and who may call.
     pub security: Security,
     /// Where notifications of alerts go.
@@ -145,6 +151,7 @@ impl Config {
             metrics: MetricsSettings::default(),
             usage: UsageSettings::default(),
             costs: CostSettings::default(),
+            insecure: false,
             security: Security::default(),
             channels: Vec::new(),
             envoy: envoy::EnvoySettings::default(),
@@ -231,6 +238,8 @@ pub struct RaftSettings {
     pub keep_entries: u64,
     /// Milliseconds between two checkpoints of the rows, while there are changes.
     pub checkpoint_interval_ms: u64,
+    /// The state is flushed after this many events, which bounds the replay at a restart.
+    pub flush_after_events: u64,
     /// A copy of all rows is kept after this many events, and not before it is worth it, to read the
     /// past from.
     pub keyframe_after_events: u64,
@@ -246,6 +255,7 @@ impl Default for RaftSettings {
             snapshot_after_bytes: 2 << 30,
             keep_entries: 10_000,
             checkpoint_interval_ms: 5_000,
+            flush_after_events: 50_000,
             keyframe_after_events: 50_000,
         }
     }
@@ -301,11 +311,7 @@ fn lines(problems: &[Problem]) -> String {
 /// not just the first.
 pub fn load(args: &StartArgs) -> Result<Config, ConfigError> {
     let path = &args.config;
-    let text = source::read(path).map_err(|source| ConfigError::Read { path: path.clone(), source })?;
-    let file: File = toml::from_str(&text).map_err(|error| ConfigError::Parse {
-        path: path.clone(),
-        problem: channels::explain(&text, &error),
-    })?;
+    let (text, file) = read(path)?;
     let mut config = file.overridden(args);
     let folder = path.parent().unwrap_or(path);
     config.security.resolve(folder);
@@ -339,6 +345,25 @@ pub fn load(args: &StartArgs) -> Result<Config, ConfigError> {
     Err(ConfigError::Invalid(problems.into_iter().map(located).collect()))
 }
 
+/// The section `[backup]` alone, of a file that may leave other keys to flags.
+pub fn load_backup(path: &Path) -> Result<Option<BackupSettings>, ConfigError> {
+    let backup = read(path)?.1.backup;
+    let origin = || format!("configuration {}", path.display());
+    let problems = backup.iter().flat_map(|backup| backup.problems(Path::new("")));
+    let problems: Vec<_> =
+        problems.map(|(key, problem)| Problem { origin: origin(), key, problem }).collect();
+    if problems.is_empty() { Ok(backup) } else { Err(ConfigError::Invalid(problems)) }
+}
+
+fn read(path: &Path) -> Result<(String, File), ConfigError> {
+    let text = source::read(path).map_err(|source| ConfigError::Read { path: path.to_owned(), source })?;
+    let file = toml::from_str(&text).map_err(|error| ConfigError::Parse {
+        path: path.to_owned(),
+        problem: channels::explain(&text, &error),
+    })?;
+    Ok((text, file))
+}
+
 /// Where the value of `key` came from.
 fn origin(args: &StartArgs, path: &Path, key: &str) -> String {
     let overridden = match key {
@@ -370,6 +395,8 @@ struct File {
     max_clock_step_ms: u64,
     #[serde(default)]
     workers: Option<usize>,
+    #[serde(default)]
+    insecure: bool,
     #[serde(default)]
     client: ClientSettings,
     #[serde(default)]
@@ -445,6 +472,7 @@ impl File {
             metrics: self.metrics,
             usage: self.usage,
             costs: self.costs,
+            insecure: args.insecure || self.insecure,
             security: Security {
                 tls: self.tls,
                 auth: self.auth,

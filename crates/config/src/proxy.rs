@@ -13,6 +13,10 @@ pub struct ProxySettings {
 }
 
 impl ProxySettings {
+    pub fn trusts_any(&self) -> bool {
+        !self.trusted.is_empty()
+    }
+
     pub fn trusts(&self, address: IpAddr) -> bool {
         // A listener on [::] sees IPv4 clients as mapped addresses.
         self.trusted.iter().any(|network| network.0.contains(&address.to_canonical()))

@@ -10,6 +10,7 @@ use quorate_base::long_work::aside;
 use quorate_base::panics::Isolated;
 use quorate_codec::proof::signed_note;
 use quorate_codec::proof::signed_note::NoteSigner;
+use quorate_engine::archive::BackupSettings;
 use quorate_engine::backup::BackupError;
 use quorate_engine::backup::write::{Witness, Writer, size_hint};
 use quorate_engine::projection::proofs;
@@ -42,6 +43,8 @@ pub(super) struct ScheduleReport {
     pub problem: Option<String>,
     /// Describes the backups of another ledger in the destination.
     pub foreign: Option<String>,
+    /// Says how many backups a full destination has room for.
+    pub shortened: Option<String>,
 }
 
 pub struct Backup {
@@ -109,6 +112,15 @@ impl Backups {
 
     pub fn report_foreign(&self, foreign: Option<String>) {
         note_foreign(&mut self.schedule.lock().unwrap_or_else(PoisonError::into_inner).foreign, foreign);
+    }
+
+    /// Takes note of the backups that remain. Once some had to make room, that is reported until there are `keep` again.
+    pub fn report_retention(&self, has_made_room: bool, kept: usize, settings: &BackupSettings) {
+        let mut schedule = self.schedule.lock().unwrap_or_else(PoisonError::into_inner);
+        let BackupSettings { destination, keep, .. } = settings;
+        schedule.shortened = ((has_made_room || schedule.shortened.is_some()) && kept < *keep).then(|| {
+            format!("{destination} is full, so it has only {kept} of {keep} backups: add space, or lower backup.keep")
+        });
     }
 
     pub(super) fn schedule(&self) -> ScheduleReport {

@@ -67,7 +67,7 @@ impl Ownership {
                 let command = |(lineage, file): &(u64, File)| {
                     let source = match cluster {
                         "" => format!("{} --lineage {lineage}", other.destination),
-                        _ => format!("{} --roll-forward", destination.name_of(file)),
+                        _ => destination.name_of(file),
                     };
                     format!("quorate backup restore {source} --config NODE.toml")
                 };

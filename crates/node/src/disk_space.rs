@@ -21,6 +21,9 @@ const MORE: u64 = 8;
 /// The warning comes so long before the reserve is reached, and below twice the reserve.
 const WARNING_MS: u64 = 24 * 3_600_000;
 
+/// Enough for the files of compactions and of a received snapshot.
+const RESERVE_INODES: u64 = 1_000;
+
 /// A disk, as its node sees it.
 #[derive(Debug, Clone, Copy, PartialEq, Eq)]
 pub(super) struct Disk {
@@ -66,8 +69,13 @@ impl DiskSpace {
     /// How the disk was when it was looked at last.
     pub(super) fn seen(&self) -> DiskStatus {
         let seen = self.lock();
-        let Health { free_bytes, holds_up_writes } = seen.health;
-        let problem = if seen.is_nearly_full {
+        let Health { free_bytes, free_inodes, holds_up_writes } = seen.health;
+        let few_inodes = free_inodes.filter(|free| self.reserve_bytes > 0 && *free < 2 * RESERVE_INODES);
+        let problem = if let Some(free) = few_inodes {
+            Some(format!(
+                "its disk has only {free} inodes free, and growth is refused below {RESERVE_INODES}: delete files"
+            ))
+        } else if seen.is_nearly_full {
             Some(format!("its disk is nearly full, with {} free: make room", mebibytes(free_bytes)))
         } else {
             holds_up_writes.then(|| "its store holds up writes until it has put in order earlier ones".into())
@@ -75,7 +83,7 @@ impl DiskSpace {
         let trend = self.trend.lock().unwrap_or_else(PoisonError::into_inner);
         let full_in_ms = trend.time_to_take(free_bytes.saturating_sub(self.reserve_bytes));
         // Without a check so far, nothing is known to be free.
-        let is_low = (free_bytes > 0 && self.is_nearly_full(free_bytes / 2, false))
+        let is_low = (free_bytes > 0 && free_bytes / 2 < self.reserve_bytes)
             || full_in_ms.is_some_and(|left| left < WARNING_MS);
         let warning = (is_low && !seen.is_nearly_full).then(|| {
             format!(
@@ -88,10 +96,12 @@ impl DiskSpace {
         DiskStatus { free_bytes, is_nearly_full: seen.is_nearly_full, problem, full_in_ms, warning }
     }
 
-    /// Whether so few bytes are too few, after it was so or not.
-    pub(super) fn is_nearly_full(&self, free_bytes: u64, was: bool) -> bool {
-        let more = if was { self.reserve_bytes / MORE } else { 0 };
-        free_bytes < self.reserve_bytes.saturating_add(more)
+    /// Whether too few bytes or inodes are free. `was` is the answer of the last check.
+    pub(super) fn is_nearly_full(&self, health: Health, was: bool) -> bool {
+        let is_below =
+            |free: u64, reserve: u64| free < reserve.saturating_add(if was { reserve / MORE } else { 0 });
+        let lacks_inodes = health.free_inodes.is_some_and(|free| is_below(free, RESERVE_INODES));
+        is_below(health.free_bytes, self.reserve_bytes) || self.reserve_bytes > 0 && lacks_inodes
     }
 
     /// Takes note of what was seen, and says so where it is another than before.
@@ -103,6 +113,7 @@ impl DiskSpace {
             (false, true) => tracing::warn!(
                 free_bytes,
                 reserve_bytes,
+                free_inodes = health.free_inodes,
                 "the disk is nearly full: make room; while this node leads, what takes or adds is refused"
             ),
             (true, false) => tracing::info!(free_bytes, reserve_bytes, "the disk has room again"),
@@ -166,8 +177,8 @@ fn refusal(disk: Disk) -> Error {
     Error::new(
         ErrorKind::NoRoom { node, free_bytes },
         format!(
-            "the disk of node {node} is nearly full, with {} free: nothing was decided; make room on it or \
-             give it more, then repeat the command with the same request_id; what gives back is decided \
+            "the disk of node {node} is nearly full, with {} free: nothing was decided; free space or \
+             inodes on it, then repeat the command with the same request_id; what gives back is decided \
              meanwhile",
             mebibytes(free_bytes)
         ),
@@ -178,15 +189,28 @@ fn refusal(disk: Disk) -> Error {
 mod tests {
     use super::*;
 
+    fn with(free_bytes: u64) -> Health {
+        Health { free_bytes, ..Health::default() }
+    }
+
+    #[test]
+    fn a_disk_without_inodes_is_nearly_full() {
+        let disk = DiskSpace::new(800);
+        let check = |free_inodes| {
+            let health = Health { free_inodes, ..with(1 << 30) };
+            disk.note(health, disk.is_nearly_full(health, false), None);
+            let seen = disk.seen();
+            (seen.is_nearly_full, seen.problem.is_some_and(|problem| problem.contains("inodes")))
+        };
+        let expected = [(false, false), (false, false), (false, true), (true, true)];
+        assert_eq!([None, Some(2_000), Some(1_000), Some(999)].map(check), expected);
+    }
+
     #[test]
     fn a_warning_precedes_the_refusal() {
         let disk = DiskSpace::new(800);
         let warns = |free_bytes| {
-            disk.note(
-                Health { free_bytes, holds_up_writes: false },
-                disk.is_nearly_full(free_bytes, false),
-                None,
-            );
+            disk.note(with(free_bytes), disk.is_nearly_full(with(free_bytes), false), None);
             disk.seen().warning.is_some_and(|warning| warning.contains("disk.reserve_bytes"))
         };
         assert_eq!([1_600, 1_599, 800, 799].map(warns), [false, true, true, false]);
@@ -195,11 +219,11 @@ mod tests {
     #[test]
     fn room_is_lost_at_the_reserve_and_found_an_eighth_above_it() {
         let room = DiskSpace::new(800);
-        assert!(!room.is_nearly_full(800, false));
-        assert!(room.is_nearly_full(799, false));
-        assert!(room.is_nearly_full(899, true));
-        assert!(!room.is_nearly_full(900, true));
-        assert!(!DiskSpace::new(0).is_nearly_full(0, false), "no reserve is never touched");
-        assert!(!DiskSpace::new(0).is_nearly_full(0, true));
+        assert!(!room.is_nearly_full(with(800), false));
+        assert!(room.is_nearly_full(with(799), false));
+        assert!(room.is_nearly_full(with(899), true));
+        assert!(!room.is_nearly_full(with(900), true));
+        assert!(!DiskSpace::new(0).is_nearly_full(with(0), false), "no reserve is never touched");
+        assert!(!DiskSpace::new(0).is_nearly_full(with(0), true));
     }
 }

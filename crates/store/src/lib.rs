@@ -240,6 +240,11 @@ pub trait StateStore: Read {
         Ok(None)
     }
 
+    /// Merges runs of small files, so that their number follows the data and not the number of flushes.
+    fn merge_small_files(&self) -> StoreFuture<()> {
+        Box::pin(std::future::ready(Ok(())))
+    }
+
     /// Durably marks the data as of a newer storage format, which older releases refuse to open. Does nothing in a
     /// store that no other release can open.
     fn raise_format(&self, _format: u32) -> Result<(), StoreError> {
@@ -295,6 +300,8 @@ impl fmt::Debug for Received {
 pub struct Health {
     /// Bytes that can still be written to it.
     pub free_bytes: u64,
+    /// Files that can still be created on it; `None` if it has no such limit.
+    pub free_inodes: Option<u64>,
     /// Whether writes are held up until what was written before is put in order.
     pub holds_up_writes: bool,
 }
@@ -322,4 +329,9 @@ pub trait Store: Send + Sync + 'static {
     /// Opens both, creating them when they are not there. Fails when the log lacks a batch that was reported as
     /// synced: others count on it.
     fn open(&self) -> Result<Opened, StoreError>;
+
+    /// Whether it may have been opened before. It changes nothing.
+    fn has_data(&self) -> bool {
+        true
+    }
 }

@@ -40,8 +40,8 @@ service:
 tls:
   # Further DNS names under which clients reach the nodes.
   hosts: []
-  # The lifetime of certificates. Every `helm upgrade` renews generated ones.
-  days: 365
+  # The lifetime of certificates. With 0, generated ones last as long as their CA, and cert-manager's 365 days.
+  days: 0
   # In place of generated ones: a Secret with ca.pem, and nodeID.pem and nodeID.key for each node.
   existingSecret: ""
   # Or have cert-manager issue them, and the webhook's: {name: NAME, kind: Issuer or ClusterIssuer}.
@@ -86,8 +86,8 @@ backup:
 
 # A backup in `volumeMounts` or an archive, from which initial nodes without data start. Unset it once they run.
 restoreFrom: ""
-# The flags of `quorate backup restore`, such as --lineage=ID or --to-revision=N.
-restoreArgs: [--roll-forward]
+# The flags of `quorate backup restore`, such as --lineage=ID, --to-revision=N or --no-roll-forward.
+restoreArgs: []
 
 # For the pods of the nodes. Without `affinity` they prefer different machines.
 resources:
@@ -168,8 +168,10 @@ webhook:
   topologySpreadConstraints: []
   # Only namespaces with the label quorate.io/scope are asked about. An annotation alone then enforces nothing.
   labelledOnly: false
-  # The PEM of --webhook-client-ca.
+  # The PEM of --webhook-client-ca. Without it, the API server proves itself by a secret in the webhook's path.
   clientCa: ""
+  # That secret, in place of a generated one: 32 to 63 of a-z and 0-9.
+  pathSecret: ""
   # In place of a generated certificate: a Secret with tls.crt and tls.key, and the PEM of its CA.
   existingSecret: ""
   ca: ""

@@ -6,6 +6,7 @@ import os
 import re
 from collections.abc import Callable, Iterator, Sequence
 from contextlib import contextmanager
+from ipaddress import ip_address
 from pathlib import Path
 from typing import Self, TypedDict
 from weakref import WeakSet
@@ -70,9 +71,20 @@ def _parse(endpoint: str) -> tuple[str | None, str]:
     raise ValueError("an endpoint must be HOST:PORT or https://HOST:PORT")
 
 
-def _credentials(schemes: set[str | None], options: Options) -> grpc.ChannelCredentials | None:
+def _is_loopback(address: str) -> bool:
+    host = address.rpartition(":")[0].strip("[]")
+    try:
+        return ip_address(host).is_loopback
+    except ValueError:
+        return host == "localhost"
+
+
+def _credentials(endpoints: list[tuple[str | None, str]], options: Options) -> grpc.ChannelCredentials | None:
     paths = (options.get("ca"), *(options.get("client_certificate") or (None, None)))
-    if "https" not in schemes and not any(paths):
+    schemes = {scheme for scheme, _ in endpoints}
+    has_token = bool(options.get("token") or options.get("token_file"))
+    would_leak_token = has_token and any(not scheme and not _is_loopback(address) for scheme, address in endpoints)
+    if "https" not in schemes and not any(paths) and not would_leak_token:
         return None
     if "http" in schemes:
         raise ValueError("an endpoint is plaintext, and the client uses TLS: write https://")
@@ -113,7 +125,7 @@ class Transport:
         self.cluster_version = 0
         # The first is the one to ask.
         self.addresses = [address for _, address in parsed]
-        self._credentials = _credentials({scheme for scheme, _ in parsed}, options)
+        self._credentials = _credentials(parsed, options)
         self._token = options.get("token")
         if (path := options.get("token_file")) is not None:
             if self._token is not None:

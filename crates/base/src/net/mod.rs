@@ -12,6 +12,7 @@ use std::sync::Arc;
 use std::task::{Context, Poll};
 use std::time::Duration;
 
+use futures_util::future::{BoxFuture, Fuse, FusedFuture as _, FutureExt as _};
 use tokio::io::{AsyncRead, AsyncWrite, ReadBuf};
 use tokio::net::{TcpListener, TcpStream};
 use tokio::sync::OwnedSemaphorePermit;
@@ -38,6 +39,8 @@ pub struct Connection {
     _place: Option<OwnedSemaphorePermit>,
     /// Until the preface has come, with what has come of it.
     silence: Option<(Pin<Box<Sleep>>, usize)>,
+    /// Reads fail once this has completed.
+    end: Option<Fuse<BoxFuture<'static, ()>>>,
     pub origin: Origin,
 }
 
@@ -56,13 +59,19 @@ pub struct Origin {
 impl Connection {
     /// Wraps a stream.
     pub fn new(stream: impl Stream) -> Self {
-        Self { stream: Box::new(stream), _place: None, silence: None, origin: Origin::default() }
+        Self { stream: Box::new(stream), _place: None, silence: None, end: None, origin: Origin::default() }
     }
 
     /// Gives the place back when it ends.
     #[must_use]
     pub fn in_place(self, place: OwnedSemaphorePermit) -> Self {
         Self { _place: Some(place), silence: Some((Box::pin(sleep(SILENCE)), 0)), ..self }
+    }
+
+    /// Breaks the connection when `end` completes.
+    #[must_use]
+    pub fn until(self, end: BoxFuture<'static, ()>) -> Self {
+        Self { end: Some(end.fuse()), ..self }
     }
 
     /// For a server of HTTP/2.
@@ -139,6 +148,9 @@ impl AsyncRead for Connection {
         cx: &mut Context<'_>,
         buf: &mut ReadBuf<'_>,
     ) -> Poll<io::Result<()>> {
+        if self.end.as_mut().is_some_and(|end| end.is_terminated() || end.poll_unpin(cx).is_ready()) {
+            return Poll::Ready(Err(io::ErrorKind::ConnectionAborted.into()));
+        }
         let before = buf.filled().len();
         let read = Pin::new(&mut self.stream).poll_read(cx, buf);
         if let Some((silence, come)) = &mut self.silence {

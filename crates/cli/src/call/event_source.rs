@@ -42,7 +42,7 @@ pub(crate) fn open_within(file: &str, configured: &[&BackupSettings]) -> Result<
 }
 
 /// A configured destination above it gives the endpoint and the region of a bucket.
-fn settings_of(source: &str, configured: &[&BackupSettings]) -> Result<BackupSettings, Failure> {
+pub(crate) fn settings_of(source: &str, configured: &[&BackupSettings]) -> Result<BackupSettings, Failure> {
     let mut settings = match configured.iter().find(|own| Path::new(source).starts_with(&own.destination)) {
         Some(&own) => own.clone(),
         None => ArchiveSettings::at(source).map_err(Failure::Usage)?.store,

@@ -164,7 +164,9 @@ impl Failure {
             Self::Audit(_) | Self::Backup(BackupError::Damaged(_) | BackupError::Export(_)) => {
                 reason::DOES_NOT_VERIFY
             }
-            Self::Backup(BackupError::Refused(_)) => code_name(Code::FailedPrecondition),
+            Self::Backup(BackupError::Refused(_) | BackupError::AfterTarget { .. }) => {
+                code_name(Code::FailedPrecondition)
+            }
             Self::Untried { .. } => reason::NOT_TRIED,
             Self::WaitTimedOut(_) | Self::WaitEnded(_, v1::HoldState::Expired) => reason::WAIT_EXPIRED,
             Self::WaitCancelled(_) | Self::WaitEnded(..) => reason::HOLD_CLOSED,

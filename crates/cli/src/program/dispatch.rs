@@ -3,7 +3,8 @@
 use std::time::Duration;
 
 use quorate_client::{Client, ClientError, ClientOptions, new_request_id};
-use quorate_config::is_loopback;
+use rustix::fs::Mode;
+use rustix::process::umask;
 
 use super::command::{Command, CompletionsArgs};
 use super::definition::{CommandLine, definition};
@@ -64,6 +65,8 @@ pub(crate) async fn carry_out(
         Command::Backup(BackupCommand::Verify(arguments)) => return arguments.run(output),
         Command::Backup(BackupCommand::Restore(arguments)) => return arguments.run(output).await,
         Command::Cluster(ClusterCommand::New(arguments)) => return arguments.run(output),
+        Command::Backup(BackupCommand::List(arguments)) => return arguments.run(output).await,
+        Command::Cluster(ClusterCommand::NewNode(arguments)) => return arguments.run(output),
         Command::Cluster(ClusterCommand::Certificate(arguments)) => return arguments.run(output),
         Command::Auth(AuthCommand::Recover(arguments)) => return arguments.run(output),
         Command::Context(command) => return command.run(global, given, output),
@@ -71,18 +74,16 @@ pub(crate) async fn carry_out(
     }
     let (endpoints, credentials) = given.resolve(global)?;
     let global = &Global { endpoints, ..global.clone() };
-    let is_exposed =
-        |endpoint: &String| !is_loopback(endpoint.trim().trim_start_matches("http://").trim_end_matches('/'));
-    if credentials.has_token()
-        && !credentials.use_tls(&global.endpoints)
-        && global.endpoints.iter().any(is_exposed)
-    {
-        output.note("warning: the token is sent in plaintext; see docs/operations/security.md");
-    }
     // These have their own clients.
     match &command {
         Command::Recover(arguments) => {
-            return arguments.run(&credentials, credentials.use_tls(&global.endpoints), output).await;
+            // It asks the members under their own addresses, in the way that the endpoints are asked.
+            let scheme = match global.endpoints.iter().any(|endpoint| endpoint.starts_with("http://")) {
+                _ if credentials.use_tls(&global.endpoints) => "https://",
+                true => "http://",
+                false => "",
+            };
+            return arguments.run(&credentials, scheme, output).await;
         }
         Command::Bench(arguments) => return arguments.run(global, credentials, output).await,
         _ => {}
@@ -175,6 +176,23 @@ pub(crate) async fn carry_out(
 }
 
 impl Command {
+    /// Makes the files that this process creates private to its user, if they will hold the ledger's data. The other
+    /// subcommands keep the umask, since they write public files or start other programs.
+    pub fn restrict_new_files(&self) {
+        if matches!(
+            self,
+            Self::Start(_)
+                | Self::Dev(_)
+                | Self::Backup(_)
+                | Self::Recover(_)
+                | Self::Events(_)
+                | Self::Report(_)
+        ) {
+            let others = Mode::RWXG | Mode::RWXO;
+            umask(umask(others) | others);
+        }
+    }
+
     /// Whether its work grows with the data, and it prints only at the end.
     fn shows_progress(&self) -> bool {
         matches!(

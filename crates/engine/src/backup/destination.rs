@@ -14,11 +14,16 @@ use object_store::path::Path;
 use object_store::{
     ClientConfigKey, ListResult, ObjectMeta, ObjectStore, ObjectStoreExt as _, RetryConfig, WriteMultipart,
 };
+use quorate_base::long_work::offload;
 use quorate_config::BackupSettings;
 use quorate_config::backup::{is_endpoint, is_label};
 use quorate_describe::utc;
 use quorate_ledger::LogTime;
+use quorate_store::rocks::free_bytes;
 
+use super::BackupError;
+use super::verify::verify;
+use crate::archive::export::read_file;
 use crate::archive::lineage::Folder;
 
 pub type DestinationError = Box<dyn Error + Send + Sync>;
@@ -65,7 +70,11 @@ impl Destination {
         // The schedule retries too, and reports meanwhile.
         let retry =
             RetryConfig { max_retries: 3, retry_timeout: Duration::from_secs(60), ..Default::default() };
-        let mut s3 = AmazonS3Builder::from_env().with_bucket_name(bucket).with_retry(retry);
+        // Files are deleted one at a time, and some stores lack DeleteObjects.
+        let mut s3 = AmazonS3Builder::from_env()
+            .with_bucket_name(bucket)
+            .with_retry(retry)
+            .with_disable_bulk_delete(true);
         if let Some(endpoint) = &settings.s3_endpoint {
             s3 = with_endpoint(s3, endpoint);
         }
@@ -118,24 +127,6 @@ impl Destination {
         Ok(named.collect())
     }
 
-    /// The path of the newest backup of any lineage, unless that lineage is `own`.
-    pub async fn newest_elsewhere(
-        settings: &BackupSettings,
-        cluster: &str,
-        own: u64,
-    ) -> Result<Option<String>, DestinationError> {
-        if Self::is_absent(settings) {
-            return Ok(None);
-        }
-        let mut newest = None;
-        for id in Self::open(settings, cluster)?.lineages().await? {
-            let last = Self::open(settings, cluster)?.of_lineage(id).list().await?.pop_last();
-            newest = newest.max(last.map(|(name, _)| (name, id)));
-        }
-        let root = settings.destination.trim_end_matches('/');
-        Ok(newest.filter(|(_, id)| *id != own).map(|(name, id)| format!("{root}/{}{name}", Folder(id))))
-    }
-
     pub async fn has(&self, name: &str) -> Result<bool, DestinationError> {
         Ok(self.list().await?.contains_key(name))
     }
@@ -174,6 +165,22 @@ impl Destination {
     pub async fn outdated(&self, newest: &str, keep: usize) -> Result<Vec<ObjectMeta>, DestinationError> {
         let backups = self.list().await?.into_iter().rev().filter(|(name, _)| name.as_str() <= newest);
         Ok(backups.skip(keep).map(|(_, backup)| backup).collect())
+    }
+
+    /// The free bytes of a folder's volume; `None` for a bucket.
+    pub fn free_bytes(&self) -> Result<Option<u64>, DestinationError> {
+        let is_folder = self.settings.bucket().is_none();
+        Ok(is_folder.then(|| free_bytes(self.settings.destination.as_ref())).transpose()?)
+    }
+
+    /// Reads the whole backup. A failure to read it is an error.
+    pub async fn verifies(&self, file: &ObjectMeta) -> Result<bool, DestinationError> {
+        let backup = read_file(&self.settings, file.location.clone())?;
+        match offload(move || verify(backup, &[])).await {
+            Ok(_) => Ok(true),
+            Err(BackupError::Damaged(_)) => Ok(false),
+            Err(error) => Err(error.into()),
+        }
     }
 
     pub async fn delete(&self, file: &ObjectMeta) -> Result<(), DestinationError> {
@@ -221,11 +228,20 @@ fn check_environment(s3: &AmazonS3Builder) -> Result<(), String> {
 }
 
 pub(super) fn is_backup_of(cluster: &str, name: &str) -> bool {
-    let time = name.strip_prefix(cluster).and_then(|rest| rest.strip_prefix('-')?.strip_suffix(SUFFIX));
-    time.and_then(|time| time.split_once('T')).is_some_and(|(day, second)| {
-        (day.len(), second.len()) == (8, 6)
-            && day.bytes().chain(second.bytes()).all(|byte| byte.is_ascii_digit())
-    })
+    parse_name(name).is_some_and(|(of, _)| of == cluster)
+}
+
+/// The cluster and the time in the name of a scheduled backup. The time is as in `2026-12-26T12:00:00Z`.
+pub(super) fn parse_name(name: &str) -> Option<(&str, String)> {
+    let (cluster, time) = name.strip_suffix(SUFFIX)?.rsplit_once('-')?;
+    let (day, second) = time.split_once('T')?;
+    if (day.len(), second.len()) != (8, 6)
+        || !day.bytes().chain(second.bytes()).all(|byte| byte.is_ascii_digit())
+    {
+        return None;
+    }
+    let date = [&day[..4], &day[4..6], &day[6..]].join("-");
+    Some((cluster, format!("{date}T{}Z", [&second[..2], &second[2..4], &second[4..]].join(":"))))
 }
 
 #[cfg(test)]

@@ -7,12 +7,14 @@
 //! | `contents` | what the records of a backup add up to |
 //! | `write`, `verify` | from a copy of the store to a file; whether a file is whole and signed |
 //! | `destination` | the folder or bucket of scheduled backups |
+//! | `catalog` | all backups in a destination |
 //! | `ownership` | which ledger the files in a destination belong to |
 //! | `restore`, `refill`, `roll_forward` | a data directory from a backup, its omitted events, and later ones |
 //! | `recover` | a one-node cluster from a survivor's data directory |
 //!
 //! Knows nothing of running nodes, or of how a result is shown.
 
+pub mod catalog;
 mod contents;
 pub mod destination;
 mod frame;
@@ -47,6 +49,9 @@ pub enum BackupError {
     Damaged(String),
     #[error("the export does not verify: {0}")]
     Export(#[from] AuditError),
+    /// A restore needs an older starting point.
+    #[error("the backup is at revision {revision} ({time}), which is after the target")]
+    AfterTarget { revision: u64, time: String },
     /// What was asked for cannot be done.
     #[error("{0}")]
     Refused(String),

@@ -5,7 +5,7 @@ use std::io::Read;
 use std::path::{Path, PathBuf};
 use std::{fs, io};
 
-use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_codec::proof::signed_note::{NoteSigner, NoteVerifier, signer_name};
 use quorate_config::Config;
 use quorate_ledger::Revision;
 use quorate_proto::v1;
@@ -33,11 +33,11 @@ pub struct Restored {
     pub missing_through: Revision,
 }
 
-/// Fills the data directory of `config`, which must be empty or absent, and is so again after an error. `archive`
-/// has the events that the backup omits. `secret` is what the node will sign with.
+/// Fills the data directory of `config`, which must be empty or absent, and is so again after an error. Without
+/// a `file` it starts from the empty ledger. `archive` has the events that the backup omits. `secret` is what the node will sign with.
 pub async fn restore(
     config: &Config,
-    file: impl Read,
+    file: Option<impl Read>,
     keys: &[NoteVerifier],
     archive: Option<&Lineages>,
     forward: impl FnOnce(&Verified) -> Result<Option<RollForward>, BackupError>,
@@ -58,11 +58,17 @@ pub async fn restore(
         bootstrap::begin(&stores, VERB).await?;
         let identity = Identity { cluster: config.cluster.clone(), node_id: config.node_id };
         identity.claim(&*stores.log, secret).await.map_err(BackupError::failed)?;
-        let backup = verify::read(file, keys, |space, records| {
-            let mut batch = Batch::default();
-            records.into_iter().for_each(|record| batch.put(space, record.key, record.value));
-            Ok(stores.state.write(batch)?)
-        })?;
+        let backup = match file {
+            Some(file) => verify::read(file, keys, |space, records| {
+                let mut batch = Batch::default();
+                records.into_iter().for_each(|record| batch.put(space, record.key, record.value));
+                Ok(stores.state.write(batch)?)
+            })?,
+            None => {
+                let signer = NoteSigner::new(signer_name(&config.cluster, config.node_id), &secret);
+                Verified::of_empty_ledger(signer.verifier())
+            }
+        };
         stores.state.raise_format(backup.header.version)?;
         let forward = forward(&backup)?;
         let missing_through = refill::run(&*stores.state, &backup, archive)?;

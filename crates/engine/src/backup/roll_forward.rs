@@ -10,6 +10,7 @@ use quorate_codec::proof::merkle::{Edge, Hash};
 use quorate_codec::proof::signed_note::NoteVerifier;
 use quorate_codec::{Corrupt, block, keys, packed};
 use quorate_describe::utc;
+use quorate_ledger::value::version::Version;
 use quorate_ledger::{LogTime, Revision};
 use quorate_proto::v1::event::Body;
 use quorate_store::{Batch, Space, StateStore};
@@ -41,6 +42,7 @@ pub struct Reached {
     /// Whether no later event is known.
     pub is_the_end: bool,
     pub has_auth: bool,
+    pub version: Version,
     pub(super) position: Position,
     pub(super) root: Hash,
 }
@@ -54,6 +56,7 @@ impl Reached {
             epoch: backup.header.epoch,
             is_the_end: true,
             has_auth: backup.has_auth,
+            version: backup.header.version,
             position: Position { term: id.leader_id.unwrap_or_default().term, index: id.index },
             root: backup.checkpoint.root,
         }
@@ -107,6 +110,7 @@ impl RollForward {
             epoch: roller.replay.state().epoch_count(),
             is_the_end: !roller.is_done,
             has_auth: roller.replay.state().has_auth(),
+            version: roller.replay.state().version(),
             ..roller.reached
         })
     }
@@ -118,10 +122,7 @@ impl Target {
         if self.includes(size, time) {
             return Ok(());
         }
-        Err(BackupError::Refused(format!(
-            "the backup is at revision {size} ({}), which is after the target; restore an older backup",
-            utc(time)
-        )))
+        Err(BackupError::AfterTarget { revision: size, time: utc(time) })
     }
 
     pub fn includes(self, revision: Revision, time: LogTime) -> bool {

@@ -2,7 +2,8 @@
 
 use std::io::Read;
 
-use quorate_codec::proof::merkle::Hash;
+use quorate_codec::digest::StateDigest;
+use quorate_codec::proof::merkle::{Edge, Hash, empty_root};
 use quorate_codec::proof::signed_note::{Checkpoint, NoteVerifier, SignedNote};
 use quorate_ledger::Revision;
 use quorate_ledger::value::version::{NEWEST, OLDEST};
@@ -34,6 +35,26 @@ pub struct Verified {
     /// Whether its cluster was closed.
     pub has_auth: bool,
     pub(super) applied: storage::Applied,
+}
+
+impl Verified {
+    /// Stands for the ledger before its first event, which needs no file.
+    pub(super) fn of_empty_ledger(signer: NoteVerifier) -> Self {
+        let (root, state) = (empty_root(), StateDigest::default());
+        let (removed, omitted) = (Edge::default(), Edge::default());
+        Self {
+            checkpoint: Checkpoint { origin: String::new(), size: 0, root, time: 0, state },
+            note: String::new(),
+            signer,
+            is_trusted: false,
+            header: Header { version: OLDEST, epoch: 0, first_leaf: None, removed, omitted },
+            bytes: 0,
+            lineage: 0,
+            archived_through: 0,
+            has_auth: false,
+            applied: storage::Applied::default(),
+        }
+    }
 }
 
 /// The signature must be by one of `keys`; if there are none, the key in the backup is believed.

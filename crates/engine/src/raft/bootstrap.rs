@@ -85,6 +85,7 @@ impl Bootstrap {
             revision,
             log_time_ms: time,
             lineage: None,
+            removed_nodes: Vec::new(),
         };
         let hash = sha256(&[&applied.encode_to_vec(), &history]);
         let fingerprint = u64::from_be_bytes(*hash.first_chunk().expect("a hash has 32 bytes"));

@@ -303,6 +303,11 @@ impl Interceptor for Recognize {
                     said(FROM)
                 )));
             }
+            Some(Origin { node_id: Some(id), .. }) if self.version.removed_nodes.contains(*id) => {
+                return Err(Status::unavailable(format!(
+                    "node {id} was removed from the cluster, so its certificate is refused; stop that node"
+                )));
+            }
             _ => {}
         }
         let (cluster, suffix) = lineage::split(said(CLUSTER));

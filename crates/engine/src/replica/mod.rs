@@ -41,6 +41,7 @@ pub mod point_in_time;
 pub mod recent_events;
 pub mod records;
 pub mod recovery;
+pub mod removed_nodes;
 pub mod statements;
 pub(crate) mod summary;
 pub(crate) mod trial;
@@ -159,6 +160,7 @@ impl Replica {
         };
         replica.adopt_version(version)?;
         replica.publish_epochs(&replica.current());
+        replica.version.removed_nodes.publish(&replica.current());
         replica.publish_access(&replica.current_mut(), true);
         Ok(Arc::new(replica))
     }
@@ -326,7 +328,8 @@ impl Replica {
         let mut outcomes = Vec::new();
         let (mut started, mut fresh) = (None, None);
         if let EntryBody::Membership(membership) = body {
-            current.position.membership = Some(membership);
+            current.change_membership(membership);
+            self.version.removed_nodes.publish(&current);
         }
         if let Some((reader, payload)) = reader.zip(payload.as_deref()) {
             let mut stamp = reader.part().stamp;
@@ -403,6 +406,7 @@ impl Replica {
         let recovered = recover(&*self.store)?;
         self.adopt_version(recovered.state.version())?;
         self.publish_epochs(&recovered);
+        self.version.removed_nodes.publish(&recovered);
         let progress = progress_of(&recovered);
         let mut current = self.current_mut();
         *current = recovered;
@@ -477,6 +481,7 @@ fn put_applied(batch: &mut Batch, current: &AppliedState) {
         revision: current.state.revision(),
         log_time_ms: current.time,
         lineage: current.lineage,
+        removed_nodes: current.removed_nodes.clone(),
     };
     batch.put(Space::Meta, keys::APPLIED, local::framed(&applied));
 }

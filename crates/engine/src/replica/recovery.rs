@@ -32,6 +32,8 @@ pub struct AppliedState {
     pub time: LogTime,
     /// What a restored or recovered cluster was made from.
     pub lineage: Option<storage::Lineage>,
+    /// The former members, ascending.
+    pub(super) removed_nodes: Vec<u64>,
 }
 
 /// Why the state cannot be recovered: a fault of this node.
@@ -63,6 +65,7 @@ pub fn load(store: &dyn StateStore) -> Result<AppliedState, RecoveryError> {
             position,
             time: 0,
             lineage: None,
+            removed_nodes: Vec::new(),
         });
     };
     let applied: storage::Applied = local::message("the applied record", &bytes)?;
@@ -76,6 +79,7 @@ pub fn load(store: &dyn StateStore) -> Result<AppliedState, RecoveryError> {
         first_unstored_hold: u64::MAX,
         time: applied.log_time_ms.max(state.time()),
         lineage: applied.lineage,
+        removed_nodes: applied.removed_nodes.clone(),
         state,
         behind,
         has_outdated_keys,

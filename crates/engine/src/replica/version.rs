@@ -10,15 +10,17 @@ use quorate_store::StoreError;
 use super::Replica;
 use super::epoch::SharedEpochs;
 use super::recovery::AppliedState;
+use super::removed_nodes::RemovedNodes;
 
 const _: () =
     assert!(OLDEST == store::FORMAT && NEWEST == store::NEWEST_FORMAT, "a format is a cluster version");
 
-/// What a replica has applied of the cluster version and of epochs, readable without its lock.
+/// What a replica has applied of the cluster version, of epochs and of removals, readable without its lock.
 #[derive(Debug, Clone)]
 pub struct SharedVersion {
     version: Arc<AtomicU32>,
     pub epochs: SharedEpochs,
+    pub removed_nodes: RemovedNodes,
     /// `State::access_generation` as it was last seen, and how often it has changed.
     access: Arc<[AtomicU64; 2]>,
 }
@@ -31,7 +33,12 @@ impl Default for SharedVersion {
 
 impl From<Version> for SharedVersion {
     fn from(version: Version) -> Self {
-        Self { version: Arc::new(version.into()), epochs: SharedEpochs::default(), access: Arc::default() }
+        Self {
+            version: Arc::new(version.into()),
+            epochs: SharedEpochs::default(),
+            removed_nodes: RemovedNodes::default(),
+            access: Arc::default(),
+        }
     }
 }
 

@@ -15,6 +15,7 @@ use hyper_util::rt::{TokioIo, TokioTimer};
 use quorate_base::net::{Connection, Listener, Origin};
 use quorate_base::values::duration;
 use quorate_process::tls::{Port, Tls};
+use subtle::ConstantTimeEq as _;
 use tokio::task::JoinSet;
 use tokio::time::timeout;
 
@@ -39,6 +40,7 @@ const IDLE: Duration = Duration::from_secs(120);
 
 pub(crate) struct Webhook {
     pub needs_client_certificate: bool,
+    pub path_secret: Option<String>,
     pub fails_open: bool,
     pub validator: Validator,
     pub mutator: Mutator,
@@ -102,7 +104,8 @@ impl Webhook {
 
     async fn route(&self, tls: &Tls, origin: &Origin, request: Request<Incoming>) -> Response<Body> {
         let (head, body) = request.into_parts();
-        match (head.method.as_str(), head.uri.path()) {
+        let (prefix, path) = head.uri.path().split_at(head.uri.path().rfind('/').unwrap_or(0));
+        match (head.method.as_str(), path) {
             _ if origin.lacks_tls => text(400, "this port speaks HTTPS"),
             ("GET" | "HEAD", "/healthz") => text(200, "ok"),
             // Without a ready replica, `failurePolicy: Ignore` would admit even what the ledger denies.
@@ -119,8 +122,11 @@ impl Webhook {
             {
                 text(403, "a client certificate with a common name is needed")
             }
+            ("POST", "/validate" | "/mutate" | "/place" | "/warn") if !self.is_secret(prefix) => {
+                text(403, "the path must begin with the secret of --webhook-secret-file, if there is one")
+            }
             ("POST", "/validate" | "/mutate" | "/place" | "/warn") => {
-                self.review(&head.uri, Body::new(body)).await
+                self.review(path, &head.uri, Body::new(body)).await
             }
             (_, "/validate" | "/mutate" | "/place" | "/warn" | "/healthz" | "/readyz" | "/metrics") => {
                 text(405, "the method is not allowed here")
@@ -132,7 +138,12 @@ impl Webhook {
         }
     }
 
-    async fn review(&self, uri: &Uri, body: Body) -> Response<Body> {
+    fn is_secret(&self, prefix: &str) -> bool {
+        let secret = self.path_secret.as_deref().unwrap_or_default();
+        prefix.trim_start_matches('/').as_bytes().ct_eq(secret.as_bytes()).into()
+    }
+
+    async fn review(&self, path: &str, uri: &Uri, body: Body) -> Response<Body> {
         let body = match timeout(TIMEOUT, axum::body::to_bytes(body, MAX_BODY_BYTES)).await {
             Ok(Ok(body)) => body,
             Ok(Err(_)) => return text(413, "the body is larger than 8 MiB, or was cut off"),
@@ -143,7 +154,7 @@ impl Webhook {
         let waits_ms = query.split('&').find_map(|pair| duration::parse(pair.strip_prefix("timeout=")?).ok());
         let time_limit = waits_ms.map_or(TIMEOUT, Duration::from_millis).min(TIMEOUT) * 9 / 10;
         let answer = async {
-            match uri.path() {
+            match path {
                 "/mutate" => Box::pin(self.mutator.mutate(&body)).await,
                 "/place" => Ok(Box::pin(self.placer.place(serde_json::from_slice(&body)?, time_limit)).await),
                 "/warn" => self.devices.warn(serde_json::from_slice(&body)?, time_limit).await,

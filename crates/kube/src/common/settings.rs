@@ -14,6 +14,8 @@ pub struct Settings {
     pub consumer: String,
     pub fails_open: bool,
     pub needs_client_certificate: bool,
+    /// The first segment of the path of every review.
+    pub path_secret: Option<String>,
     pub admission_ttl_ms: u64,
     pub reconcile_interval: Duration,
     pub resources: BTreeMap<String, String>,

@@ -346,6 +346,7 @@ impl Wiring {
         };
         Webhook {
             needs_client_certificate: self.settings.needs_client_certificate,
+            path_secret: self.settings.path_secret.clone(),
             fails_open: self.settings.fails_open,
             validator: self.validator(queues, namespaces, devices.clone()),
             mutator,

@@ -66,7 +66,7 @@ pub(crate) async fn run(monitor: Weak<DiskMonitor>) {
             }
         };
         let (was, refuses) = monitor.disk.last_check();
-        let is_nearly_full = monitor.disk.is_nearly_full(health.free_bytes, was);
+        let is_nearly_full = monitor.disk.is_nearly_full(health, was);
         let own = Disk { node: monitor.context.id, free_bytes: health.free_bytes, is_nearly_full };
         if monitor.context.raft.is_leader() {
             others.ask(&monitor, refuses || is_nearly_full && !was).await;

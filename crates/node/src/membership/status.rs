@@ -228,7 +228,7 @@ impl ClusterStatus {
         (status.disk_free_bytes, status.disk_nearly_full) = (disk.free_bytes, disk.is_nearly_full);
         (status.disk_full_in_ms, status.disk_warning) = (disk.full_in_ms, disk.warning.unwrap_or_default());
         status.last_backup_ms = backups.last_ms;
-        let mut problems = vec![disk.problem, backups.problem, backups.foreign];
+        let mut problems = vec![disk.problem, backups.problem, backups.shortened, backups.foreign];
         if let Some(archive) = self.context.archive.as_ref().map(|archive| archive.status()) {
             (status.archived_revision, status.archive_failing) =
                 (Some(archive.archived), archive.problem.is_some());

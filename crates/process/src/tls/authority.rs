@@ -6,17 +6,17 @@ use std::time::Duration;
 
 use rcgen::{
     BasicConstraints, CertificateParams, DnType, ExtendedKeyUsagePurpose, IsCa, Issuer, KeyPair,
-    KeyUsagePurpose,
+    KeyUsagePurpose, PKCS_ECDSA_P256_SHA256,
 };
 use rustls::RootCertStore;
 use rustls::pki_types::CertificateDer;
 use rustls::pki_types::pem::PemObject;
 
-use super::material::{parse, pem_blocks};
+use super::material::{parse, pem_blocks, validity_ms};
 use super::{node_name, verify};
 
 const DAY: Duration = Duration::from_secs(24 * 3_600);
-const AUTHORITY_DAYS: u32 = 3_650;
+const AUTHORITY_LIFETIME: Duration = DAY.saturating_mul(3_650);
 const AUTHORITY_OF: &str = "Quorate CA of ";
 
 /// A certificate and its private key, in PEM.
@@ -29,21 +29,27 @@ fn parameters(
     common_name: String,
     names: Vec<String>,
     now_ms: u64,
-    days: u32,
+    lifetime: Duration,
 ) -> Result<CertificateParams, rcgen::Error> {
     let mut parameters = CertificateParams::new(names)?;
     parameters.distinguished_name.push(DnType::CommonName, common_name);
     let now = rcgen::date_time_ymd(1970, 1, 1) + Duration::from_millis(now_ms);
     // Clocks differ.
-    (parameters.not_before, parameters.not_after) = (now - DAY, now + DAY * days);
+    (parameters.not_before, parameters.not_after) = (now - DAY, now + lifetime);
     Ok(parameters)
 }
 
+/// P-256, because Envoy accepts no other curve.
+fn new_key() -> Result<KeyPair, rcgen::Error> {
+    KeyPair::generate_for(&PKCS_ECDSA_P256_SHA256)
+}
+
 pub fn new_authority(cluster: &str, now_ms: u64) -> Result<Issued, rcgen::Error> {
-    let mut parameters = parameters(format!("{AUTHORITY_OF}{cluster}"), Vec::new(), now_ms, AUTHORITY_DAYS)?;
+    let mut parameters =
+        parameters(format!("{AUTHORITY_OF}{cluster}"), Vec::new(), now_ms, AUTHORITY_LIFETIME)?;
     parameters.is_ca = IsCa::Ca(BasicConstraints::Constrained(0));
     parameters.key_usages = vec![KeyUsagePurpose::KeyCertSign, KeyUsagePurpose::CrlSign];
-    let key = KeyPair::generate()?;
+    let key = new_key()?;
     Ok(Issued { certificate: parameters.self_signed(&key)?.pem(), key: key.serialize_pem() })
 }
 
@@ -53,13 +59,13 @@ pub fn cluster_of(certificate: &str) -> Option<String> {
     subject.strip_prefix(AUTHORITY_OF).map(str::to_owned)
 }
 
-/// For a node that clients reach under `hosts`. Fails if peers would refuse the result.
+/// For a node that clients reach under `hosts`. Without `days` it lasts as long as the authority. Fails if peers would refuse the result.
 pub fn issue(
     authority: &Issued,
     (cluster, node_id): (&str, u64),
     hosts: &[String],
     now_ms: u64,
-    days: u32,
+    days: Option<u32>,
 ) -> Result<Issued, Box<dyn Error>> {
     let ca_key =
         KeyPair::from_pem(&authority.key).map_err(|_| "ca.key is no unencrypted PKCS #8 key in PEM")?;
@@ -67,13 +73,15 @@ pub fn issue(
     let signer = signer(&bundle, &ca_key, now_ms)?;
     let issuer = Issuer::from_ca_cert_der(signer, ca_key)?;
     let names = [node_name(cluster, node_id)].into_iter().chain(hosts.iter().cloned()).collect();
-    let mut parameters = parameters(format!("Quorate node {node_id}"), names, now_ms, days)?;
+    let [_, end_ms] = validity_ms(signer).ok_or("ca.pem has no expiry")?;
+    let lifetime = days.map_or(Duration::from_millis(end_ms.saturating_sub(now_ms)), |days| DAY * days);
+    let mut parameters = parameters(format!("Quorate node {node_id}"), names, now_ms, lifetime)?;
     parameters.is_ca = IsCa::ExplicitNoCa;
     parameters.key_usages = vec![KeyUsagePurpose::DigitalSignature];
     parameters.extended_key_usages =
         vec![ExtendedKeyUsagePurpose::ServerAuth, ExtendedKeyUsagePurpose::ClientAuth];
     parameters.use_authority_key_identifier_extension = true;
-    let key = KeyPair::generate()?;
+    let key = new_key()?;
     let mut certificate = parameters.signed_by(&key, &issuer)?.pem();
     if !verify::is_root(signer) {
         // Clients may trust the root alone.

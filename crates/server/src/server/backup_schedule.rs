@@ -5,15 +5,17 @@
 use std::sync::Arc;
 use std::time::Duration;
 
-use futures_util::TryStreamExt as _;
+use futures_util::{StreamExt as _, TryStreamExt as _};
 use quorate_base::clock::Clock;
 use quorate_config::BackupSettings;
 use quorate_engine::backup::destination::{Destination, DestinationError};
-use quorate_ledger::LogTime;
+use quorate_engine::backup::ownership::File;
 use quorate_ledger::command::{AuditedOperation, OperationKind};
+use quorate_ledger::{LogTime, Revision};
 use quorate_node::Node;
 use tokio::time::{Instant, sleep};
 
+use super::backup_space::{is_out_of_space, make_room};
 use crate::service::Service;
 
 /// The clock is read at least this often, since it may be set; and a failure is retried as often.
@@ -76,23 +78,59 @@ async fn back_up(
     let destination = Destination::open(&home.settings, node.cluster())?.of_lineage(lineage);
     let name = destination.name(due);
     if !destination.has(&name).await? {
-        let backup = node.backups().scheduled(settings.omit_archived, Instant::now() + START).await?;
-        destination.put(&name, backup.size_hint, backup.chunks.err_into()).await?;
+        let revision = store(node, &destination, &name, &home.settings).await?;
         tracing::info!(destination = home.settings.destination, name, "backup stored");
         let operation = AuditedOperation::new(OperationKind::Backup, node.id());
-        let operation =
-            AuditedOperation { backup_revision: backup.revision, detail: name.clone(), ..operation };
+        let operation = AuditedOperation { backup_revision: revision, detail: name.clone(), ..operation };
         service.audit(None, operation).await;
     }
-    for backup in destination.outdated(&name, settings.keep).await? {
-        // An older release may have mixed two ledgers in one folder.
-        match node.ownership().is_foreign(&destination, &backup).await {
-            Ok(false) => destination.delete(&backup).await?,
+    for backup in own(node, &destination, destination.outdated(&name, settings.keep).await?).await {
+        destination.delete(&backup).await?;
+    }
+    node.backups().report_retention(false, destination.outdated(&name, 0).await?.len(), &home.settings);
+    Ok(())
+}
+
+/// Makes a backup, and makes it again after older ones have made room.
+async fn store(
+    node: &Node,
+    destination: &Destination,
+    name: &str,
+    settings: &BackupSettings,
+) -> Result<Revision, DestinationError> {
+    loop {
+        let free_bytes = destination.free_bytes()?;
+        let backup = node.backups().scheduled(settings.omit_archived, Instant::now() + START).await?;
+        let mut bytes = 0;
+        let mut chunks = backup.chunks.inspect_ok(|chunk| bytes += chunk.len() as u64).err_into().fuse();
+        let Err(error) = destination.put(name, backup.size_hint, &mut chunks).await else {
+            return Ok(backup.revision);
+        };
+        let (Some(free_bytes), true) = (free_bytes, is_out_of_space(&*error)) else { return Err(error) };
+        // Only its whole size tells whether deleting older ones can help.
+        while chunks.try_next().await?.is_some() {}
+        drop(chunks);
+        let older = own(node, destination, destination.outdated(name, 0).await?).await;
+        if !make_room(destination, &older, bytes.saturating_sub(free_bytes).max(1)).await? {
+            return Err(
+                format!("{error}; it has no room for a backup beside the two newest that verify").into()
+            );
+        }
+        node.backups().report_retention(true, destination.outdated(name, 0).await?.len(), settings);
+    }
+}
+
+/// Those of this ledger. An older release may have mixed two ledgers in one folder.
+async fn own(node: &Node, destination: &Destination, backups: Vec<File>) -> Vec<File> {
+    let mut own = Vec::new();
+    for backup in backups {
+        match node.ownership().is_foreign(destination, &backup).await {
+            Ok(false) => own.push(backup),
             Ok(true) => {}
             Err(error) => {
-                tracing::warn!(%error, name = %backup.location, "an unreadable backup is not pruned");
+                tracing::warn!(%error, name = %backup.location, "an unreadable backup is not pruned")
             }
         }
     }
-    Ok(())
+    own
 }

@@ -1,29 +1,52 @@
-//! Writes the rows of the state every now and then, and makes the state durable; and keeps copies of
-//! them, to read the past from. An idle node writes nothing.
+//! The upkeep of the state store: writes the changed rows, flushes them, keeps keyframes for reads of the past, and
+//! merges small files. An idle node writes nothing.
+//!
+//! The Raft log is the write-ahead log of the state, so a flush only shortens the replay at a restart. Each flush makes
+//! files, so it follows the number of events and not the time. RocksDB also flushes a full memtable, and Raft flushes
+//! before it purges the log.
 
 use std::time::Duration;
 
+use quorate_config::RaftSettings;
 use quorate_engine::replica::Replica;
 use quorate_engine::replica::recovery::RecoveryError;
+use quorate_ledger::Revision;
 use quorate_store::StoreError;
-use tokio::time::{Instant, MissedTickBehavior, interval_at};
+use tokio::time::{Instant, MissedTickBehavior, interval_at, sleep};
 
-/// Goes on until the store fails. A keyframe is not made before there are so many events since the last.
-pub(super) async fn run(
-    applied: &Replica,
-    node: u64,
-    interval: Duration,
-    keyframe_events: u64,
-) -> RecoveryError {
+/// Ten minutes by default.
+const CHECKPOINTS_PER_MERGE: u32 = 120;
+
+/// How far this process has come.
+#[derive(Default)]
+struct Done {
+    /// A busy node writes further checkpoints between two ticks.
+    checkpoints: u64,
+    flushed: Revision,
+}
+
+/// Goes on until the store fails.
+pub(super) async fn run(applied: &Replica, node: u64, settings: &RaftSettings) -> RecoveryError {
+    let interval = Duration::from_millis(settings.checkpoint_interval_ms);
     // Nodes that start together flush in turn, so that the quorum masks the pause of each.
     let first = Instant::now() + interval / 3 * u32::try_from(node % 3 + 1).unwrap_or(1);
-    let (mut ticks, mut flushed) = (interval_at(first, interval), 0);
+    let (mut ticks, mut done) = (interval_at(first, interval), Done::default());
     ticks.set_missed_tick_behavior(MissedTickBehavior::Skip);
     loop {
-        if let Err(error) = checkpoint(applied, &mut flushed, keyframe_events).await {
+        if let Err(error) = checkpoint(applied, &mut done, settings).await {
             return error;
         }
         ticks.tick().await;
+    }
+}
+
+/// Goes on until the store fails. The first round merges what an older release has left.
+pub(super) async fn merge_small_files(applied: &Replica, settings: &RaftSettings) -> StoreError {
+    loop {
+        if let Err(error) = applied.store().merge_small_files().await {
+            return error;
+        }
+        sleep(Duration::from_millis(settings.checkpoint_interval_ms) * CHECKPOINTS_PER_MERGE).await;
     }
 }
 
@@ -33,15 +56,23 @@ pub(super) async fn finish(applied: &Replica) -> Result<(), StoreError> {
     applied.store().flush().await
 }
 
-/// `flushed` counts the checkpoints that are durable. A busy node writes further ones in between.
-async fn checkpoint(applied: &Replica, flushed: &mut u64, keyframe_events: u64) -> Result<(), RecoveryError> {
+async fn checkpoint(
+    applied: &Replica,
+    done: &mut Done,
+    settings: &RaftSettings,
+) -> Result<(), RecoveryError> {
     applied.checkpoint_in_steps().await?;
     let written = applied.checkpoints();
-    if std::mem::replace(flushed, written) < written {
+    if std::mem::replace(&mut done.checkpoints, written) == written {
+        return Ok(());
+    }
+    let revision = applied.checkpointed()?;
+    if revision >= done.flushed.saturating_add(settings.flush_after_events) {
         applied.store().flush().await?;
-        if applied.keyframe(keyframe_events).await? {
-            applied.drop_keyframes().await?;
-        }
+        done.flushed = revision;
+    }
+    if applied.keyframe(settings.keyframe_after_events).await? {
+        applied.drop_keyframes().await?;
     }
     Ok(())
 }
@@ -56,13 +87,15 @@ mod tests {
     use super::*;
 
     #[tokio::test(start_paused = true)]
-    async fn rows_that_somebody_else_has_written_become_durable_too() {
+    async fn rows_are_flushed_only_once_enough_events_have_passed() {
         let disk = Disk::new(1);
         let store = SimulatedStore::new(Arc::clone(&disk)).open().expect("an empty disk").state;
         let applied = Replica::open(store).expect("an empty ledger");
         assert!(applied.checkpoint().expect("what is built in is written"));
+        let after = |flush_after_events| RaftSettings { flush_after_events, ..RaftSettings::default() };
+        checkpoint(&applied, &mut Done::default(), &after(1)).await.expect("the disk works");
         assert_eq!(disk.durable(Space::Rows), []);
-        checkpoint(&applied, &mut 0, u64::MAX).await.expect("the disk works");
+        checkpoint(&applied, &mut Done::default(), &after(0)).await.expect("the disk works");
         assert_eq!(disk.durable(Space::Rows), disk.content(Space::Rows));
     }
 }

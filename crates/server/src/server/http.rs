@@ -3,6 +3,7 @@
 use std::convert::Infallible;
 use std::io;
 use std::pin::{Pin, pin};
+use std::sync::atomic::{AtomicBool, Ordering};
 use std::sync::{Arc, LazyLock};
 use std::task::{Context, Poll};
 use std::time::Duration;
@@ -17,6 +18,7 @@ use tokio::sync::watch;
 use tokio::task::JoinSet;
 use tokio::time::{Sleep, sleep};
 
+use super::listen::Places;
 use crate::api::http::{Api, Parts};
 
 /// The request line and the headers together.
@@ -34,6 +36,7 @@ type LazyApi = LazyLock<Api, Box<dyn FnOnce() -> Api + Send>>;
 /// Serves until `stopping` changes, and then until the requests under way are answered.
 pub(super) async fn serve(
     incoming: impl Stream<Item = io::Result<Connection>>,
+    places: Places,
     parts: Parts,
     mut stopping: watch::Receiver<()>,
 ) {
@@ -44,7 +47,7 @@ pub(super) async fn serve(
     loop {
         tokio::select! {
             Some(Ok(connection)) = incoming.next() => {
-                open.spawn(answer(connection, Arc::clone(&api), unchanged.clone()));
+                open.spawn(answer(connection, Arc::clone(&api), places.clone(), unchanged.clone()));
             }
             Some(_) = open.join_next() => {}
             _ = stopping.changed() => break,
@@ -54,9 +57,16 @@ pub(super) async fn serve(
     open.join_all().await;
 }
 
-async fn answer(connection: Connection, api: Arc<LazyApi>, mut stopping: watch::Receiver<()>) {
-    let origin = connection.origin.clone();
-    let service = service_fn(move |mut request: hyper::Request<hyper::body::Incoming>| {
+/// Ends after its current request if another connection waits for a place, so that idle clients cannot shut out a probe.
+async fn answer(
+    connection: Connection,
+    api: Arc<LazyApi>,
+    places: Places,
+    mut stopping: watch::Receiver<()>,
+) {
+    let (origin, has_request) = (connection.origin.clone(), AtomicBool::new(false));
+    let service = service_fn(|mut request: hyper::Request<hyper::body::Incoming>| {
+        has_request.store(true, Ordering::Relaxed);
         request.extensions_mut().insert(origin.clone());
         let api = Arc::clone(&api);
         async move { Ok::<_, Infallible>(api.answer(request.map(axum::body::Body::new)).await) }
@@ -70,7 +80,16 @@ async fn answer(connection: Connection, api: Arc<LazyApi>, mut stopping: watch::
         .with_upgrades();
     let mut serving = pin!(serving);
     let ended = tokio::select! {
+        biased;
         ended = serving.as_mut() => ended,
+        () = places.until_wanted() => {
+            // A graceful shutdown would wait for the rest of a first request that never comes.
+            if !has_request.load(Ordering::Relaxed) {
+                return;
+            }
+            serving.as_mut().graceful_shutdown();
+            serving.await
+        }
         _ = stopping.changed() => {
             serving.as_mut().graceful_shutdown();
             serving.await

@@ -6,7 +6,9 @@
 //! error, and the process with it: nothing is served on top of a fault.
 
 mod backup_schedule;
+mod backup_space;
 mod checkpoint;
+mod exposure;
 mod health;
 mod http;
 mod listen;
@@ -21,7 +23,7 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use futures_util::future::{BoxFuture, try_join};
-use futures_util::{FutureExt as _, Stream};
+use futures_util::{FutureExt as _, Stream, TryStreamExt as _};
 use openraft::async_runtime::watch::WatchReceiver as _;
 use quorate_base::clock::Clock;
 use quorate_base::net::{Connection, Listener, Net};
@@ -51,6 +53,7 @@ use tonic::service::Routes;
 use tonic_health::pb::health_server::HealthServer;
 
 use self::health::Health;
+use self::listen::Places;
 use self::security::Protection;
 use crate::api;
 use crate::notify::Channels;
@@ -108,6 +111,9 @@ pub enum ServerError {
     /// Its certificates or its OIDC settings cannot be used.
     #[error("{0}; see docs/operations/security.md")]
     Security(String),
+    /// Its ports are open to strangers.
+    #[error(transparent)]
+    Unprotected(#[from] exposure::Unprotected),
     /// A channel of its configuration cannot be used.
     #[error("{0}; see docs/reference/channels.md")]
     Channel(String),
@@ -136,6 +142,8 @@ pub fn run<'a>(
 }
 
 async fn serve(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Result<(), ServerError> {
+    // Only the data can tell whether an existing ledger has authentication, so that is checked again below.
+    exposure::check(&config, parts.store.has_data())?;
     let protection = Protection::load(&config).map_err(ServerError::Security)?;
     let channels = Channels::open(&config.channels).map_err(ServerError::Channel)?;
     let peer_net = protection.peer_net(Arc::clone(&parts.net));
@@ -173,6 +181,7 @@ async fn serve(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> 
     };
     let signer = NoteSigner::new(signed_note::signer_name(&config.cluster, config.node_id), &secret);
     let applied = Replica::open(state)?;
+    exposure::check(&config, applied.read().has_auth())?;
     #[cfg(feature = "planted-bugs")]
     drop(applied.local_clock.set(Arc::clone(&parts.clock)));
     let log = Log::open(if web.is_some() { metrics.time_syncs(log) } else { log })?;
@@ -227,8 +236,10 @@ async fn serve(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> 
     channels.start(&node, &mut tasks);
     let observer = Arc::clone(&metrics);
     node.observe_events(Box::new(move |events| observer.note_events(events)));
+    let removed_nodes = applied.shared_version().removed_nodes;
     tasks.spawn(serve_peers(
-        listen::incoming(peers, Semaphore::MAX_PERMITS, protection.port(Port::Peer)),
+        listen::incoming(peers, Places::new(Semaphore::MAX_PERMITS), protection.port(Port::Peer))
+            .map_ok(move |connection| removed_nodes.end_on_removal(connection)),
         RaftService::new(raft.clone(), log, Arc::clone(&applied), faults.clone()),
         &node,
         &connections,
@@ -268,12 +279,8 @@ async fn serve(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> 
         ended = tasks.join_next() => Err(ServerError::Fault(
             fatal(&raft).unwrap_or_else(|| format!("a task of the node ended: {ended:?}")),
         )),
-        fault = checkpoint::run(
-            &applied,
-            config.node_id,
-            Duration::from_millis(config.raft.checkpoint_interval_ms),
-            config.raft.keyframe_after_events,
-        ) => Err(ServerError::Fault(fault.to_string())),
+        fault = checkpoint::run(&applied, config.node_id, &config.raft) => Err(ServerError::Fault(fault.to_string())),
+        fault = checkpoint::merge_small_files(&applied, &config.raft) => Err(ServerError::Fault(fault.to_string())),
         ended = &mut serving => Err(ServerError::Fault(format!("the client server ended: {ended:?}"))),
     };
     let result = match result {
@@ -394,6 +401,7 @@ fn serve_peers<I: Stream<Item = io::Result<Connection>>>(
     let routes = routes.into_axum_router().fallback_service(to_clients);
     // A stream under backpressure must leave flow-control credit for the other calls on its connection.
     let router = listen::server(listen::SILENT_PEER)
+        .initial_stream_window_size(raft::peers::WINDOW_BYTES)
         .initial_connection_window_size(2 * raft::peers::WINDOW_BYTES)
         .add_routes(routes.into());
     async move {
@@ -438,7 +446,9 @@ fn serve_clients(
             proxies,
             is_ready,
         };
-        http::serve(listen::incoming(listener, most, protection.port(Port::Http)), parts, finished.clone())
+        let places = Places::new(most);
+        let incoming = listen::incoming(listener, places.clone(), protection.port(Port::Http));
+        http::serve(incoming, places, parts, finished.clone())
     });
     let health = HealthServer::new(health)
         .accept_compressed(CompressionEncoding::Gzip)
@@ -451,10 +461,10 @@ fn serve_clients(
             proxies.resolve(&mut request);
             request
         });
-    let grpc = listen::server(listen::SILENT_CLIENT).serve_with_incoming_shutdown(
+    let grpc = listen::server_for_clients().serve_with_incoming_shutdown(
         services,
         listen::kept_alive(
-            listen::incoming(listener, places, protection.port(Port::Grpc)),
+            listen::incoming(listener, Places::new(places), protection.port(Port::Grpc)),
             listen::SILENT_CLIENT,
         ),
         // An error means that nobody can say so any more, which comes to the same.

@@ -3,15 +3,17 @@
 use std::sync::Arc;
 
 use quorate_base::net::Net;
+use quorate_codec::access;
 use quorate_config::auth::oidc::Providers;
 use quorate_config::tls::{PeerNet, Port, Tls};
-use quorate_config::{Config, TlsMode, is_loopback};
+use quorate_config::{Config, TlsMode};
 use quorate_node::Node;
 use quorate_proto::v1;
 use tokio::task::JoinSet;
 
+use super::exposure;
 use crate::api::forwarded::Proxies;
-use crate::service::Gate;
+use crate::service::{BeforeAuth, Gate};
 
 pub(super) struct Protection {
     pub(super) tls: Option<Arc<Tls>>,
@@ -23,23 +25,19 @@ pub(super) struct Protection {
 
 impl Protection {
     pub(super) fn load(config: &Config) -> Result<Arc<Self>, String> {
-        let (security, http) = (config.security.clone(), config.http.as_ref());
+        let security = config.security.clone();
         let oidc = Providers::new(&security)?;
         let proxies = Arc::new(Proxies::new(config.proxy.clone(), &security));
         let tls = security.tls.map(|tls| Tls::load(tls, &config.cluster, config.node_id)).transpose()?;
-        let ports = [
-            ("client.listen", Port::Grpc, &config.client.listen),
-            ("peer.listen", Port::Peer, &config.peer.listen),
-        ];
-        let ports = ports.into_iter().chain(http.map(|http| ("http.listen", Port::Http, &http.listen)));
-        let exposed =
-            ports.filter(|(.., address)| !is_loopback(address)).map(|(key, port, _)| (key, port)).collect();
-        Ok(Arc::new(Self {
-            proxies,
-            tls,
-            gate: Arc::new(Gate::new(security.auth, oidc, Some(config.data_dir.clone()))),
-            exposed,
-        }))
+        let is_joining = config.members.is_empty();
+        let before_auth = match &security.auth.first_token_hash {
+            None if !exposure::needs_authentication(config) => BeforeAuth::Everybody,
+            // A copied configuration may have the hash of a token that was revoked since.
+            Some(hash) if !is_joining => BeforeAuth::FirstToken(access::hash("", hash).unwrap_or_default()),
+            _ => BeforeAuth::Nobody,
+        };
+        let gate = Gate::new(security.auth, before_auth, oidc, Some(config.data_dir.clone()));
+        Ok(Arc::new(Self { proxies, tls, gate: Arc::new(gate), exposed: exposure::exposed_ports(config) }))
     }
 
     pub(super) fn port(&self, port: Port) -> Option<(Arc<Tls>, Port)> {

@@ -40,7 +40,7 @@ use quorate_ledger::LogTime;
 use quorate_node::Node;
 use tokio::time::Instant;
 
-pub(crate) use self::access::{Gate, Presented, Watched};
+pub(crate) use self::access::{BeforeAuth, Gate, Presented, Watched};
 pub(crate) use self::advice::findings::watch_findings;
 pub(crate) use self::call::abbreviate;
 pub(crate) use self::call::caller::Caller;

@@ -9,14 +9,14 @@ use std::sync::Arc;
 use bytes::Bytes;
 use rocksdb::checkpoint::Checkpoint;
 use rocksdb::{
-    BottommostLevelCompaction, ColumnFamily, CompactOptions, DB, DBPinnableSlice, FlushOptions, Range,
-    ReadOptions, WriteBatch, WriteOptions, properties,
+    BottommostLevelCompaction, ColumnFamily, CompactOptions, DB, DBPinnableSlice, FlushOptions, LiveFile,
+    Range, ReadOptions, WriteBatch, WriteOptions, properties,
 };
 
 use super::explain::{explain, explain_open};
 use super::folder::DirectoryLock;
 use super::options::Shared;
-use super::{background, explain, options, records};
+use super::{background, explain, folder, options, records};
 use crate::{Batch, LOG_SPACES, Op, STATE_SPACES, Space, StoreError};
 
 /// Which of the two instances of a node.
@@ -268,7 +268,6 @@ impl Engine {
     /// `DeleteFilesInRange` needs no room, but can drop a tombstone and revive the keys below it.
     pub(super) fn compact(&self, space: Space, from: &[u8], to: &[u8]) -> Result<(), StoreError> {
         let action = self.instance.flush();
-        self.flush()?;
         let mut options = CompactOptions::default();
         options.set_bottommost_level_compaction(BottommostLevelCompaction::ForceOptimized);
         self.db.compact_range_cf_opt(self.column(action, space)?, Some(from), Some(to), &options);
@@ -367,7 +366,16 @@ impl Engine {
         let mut options = FlushOptions::default();
         options.set_wait(true);
         self.db.flush_cfs_opt(&columns, &options).map_err(|error| self.failed(action, &error))?;
+        self.flush_drive_cache(action)?;
         self.check_background(action)
+    }
+
+    pub(super) fn flush_drive_cache(&self, action: &'static str) -> Result<(), StoreError> {
+        folder::flush_drive_cache(action, self.db.path())
+    }
+
+    pub(super) fn tables(&self) -> Result<Vec<LiveFile>, StoreError> {
+        self.db.live_files().map_err(|error| self.failed(self.instance.read(), &error))
     }
 
     /// Fails when a flush or a compaction has failed behind the back of the callers. RocksDB would
@@ -407,7 +415,8 @@ impl Engine {
     /// Makes a copy of what is written now as a new folder `path`, sharing the immutable files.
     pub(super) fn checkpoint(&self, action: &'static str, path: &Path) -> Result<(), StoreError> {
         let checkpoint = Checkpoint::new(&self.db).map_err(|error| self.failed(action, &error))?;
-        checkpoint.create_checkpoint(path).map_err(|error| self.failed(action, &error))
+        checkpoint.create_checkpoint(path).map_err(|error| self.failed(action, &error))?;
+        self.flush_drive_cache(action)
     }
 
     fn column(&self, action: &'static str, space: Space) -> Result<&ColumnFamily, StoreError> {

@@ -3,8 +3,9 @@
 //!
 //! Knows nothing of RocksDB.
 
-use std::fs::{File, TryLockError};
+use std::fs::{File, Permissions, TryLockError};
 use std::io::Write;
+use std::os::unix::fs::PermissionsExt as _;
 use std::path::{Path, PathBuf};
 use std::sync::Arc;
 use std::{fs, io};
@@ -102,6 +103,25 @@ impl Drop for TemporaryFolder {
 /// Makes the entries of a folder durable: files created in it, renamed into it, removed from it.
 pub(super) fn sync_folder(action: &'static str, path: &Path) -> Result<(), StoreError> {
     File::open(path).and_then(|folder| folder.sync_all()).map_err(failed(action, path))
+}
+
+/// On macOS, the `fsync` of RocksDB leaves data in the drive's cache. The standard library's sync empties all of it.
+pub(super) fn flush_drive_cache(action: &'static str, path: &Path) -> Result<(), StoreError> {
+    if cfg!(target_os = "macos") { sync_folder(action, path) } else { Ok(()) }
+}
+
+/// Closes a folder, if it exists, to all but its owner. Some file systems have no modes, so a failure is only logged.
+pub(super) fn make_private(path: &Path) {
+    let closed = fs::metadata(path).and_then(|found| match found.permissions().mode() {
+        mode if mode & 0o077 == 0 => Ok(()),
+        mode => fs::set_permissions(path, Permissions::from_mode(mode & !0o077)),
+    });
+    match closed {
+        Err(error) if error.kind() != io::ErrorKind::NotFound => {
+            tracing::warn!(path = %path.display(), %error, "other users can read this folder");
+        }
+        _ => {}
+    }
 }
 
 /// Replaces the file at `path`: after a crash it has its old content or the new one, never a mix.

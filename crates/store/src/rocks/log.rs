@@ -140,7 +140,9 @@ fn write_group(
     options.set_sync(synced);
     let mut result = engine.write(group, &options).and_then(|()| engine.check_background(APPEND));
     if synced {
-        result = result.and_then(|()| high_water.raise(engine.sequence()));
+        result = result
+            .and_then(|()| engine.flush_drive_cache(APPEND))
+            .and_then(|()| high_water.raise(engine.sequence()));
     }
     (result, callbacks)
 }

@@ -33,12 +33,19 @@ impl Medium for Disk {
         // Either may be on a disk of its own.
         let folders = ["log", "state"].map(|folder| self.data_dir.join(folder));
         let free_bytes = free_bytes(&folders[0])?.min(free_bytes(&folders[1])?);
-        Ok(Health { free_bytes, holds_up_writes })
+        let free_inodes = [free_inodes(&folders[0])?, free_inodes(&folders[1])?].into_iter().flatten().min();
+        Ok(Health { free_bytes, free_inodes, holds_up_writes })
     }
 }
 
 /// What is left for somebody without privileges.
-pub(super) fn free_bytes(path: &Path) -> Result<u64, StoreError> {
+pub fn free_bytes(path: &Path) -> Result<u64, StoreError> {
     let found = statvfs(path).map_err(|error| failed(LOOK, path)(error.into()))?;
     Ok(found.f_bavail.saturating_mul(found.f_frsize))
+}
+
+/// A file system that allocates inodes on demand, such as Btrfs, reports a total of 0.
+fn free_inodes(path: &Path) -> Result<Option<u64>, StoreError> {
+    let found = statvfs(path).map_err(|error| failed(LOOK, path)(error.into()))?;
+    Ok((found.f_files > 0).then_some(found.f_favail))
 }

@@ -20,7 +20,6 @@ mod background;
 mod engine;
 mod explain;
 pub mod folder;
-mod fullfsync;
 mod generation;
 mod high_water;
 mod log;
@@ -29,6 +28,7 @@ mod options;
 mod records;
 mod recovery;
 mod salvage;
+mod small_files;
 mod snapshot;
 mod state;
 mod threads;
@@ -45,6 +45,7 @@ use self::folder::DirectoryLock;
 use self::high_water::{Found, HighWater};
 use self::log::RocksLog;
 use self::medium::Disk;
+pub use self::medium::free_bytes;
 use self::options::Shared;
 use self::recovery::Survey;
 use self::salvage::OnLoss;
@@ -80,7 +81,6 @@ impl RocksStore {
 
     /// Opens both stores, and says what the log has lost.
     fn open_with(&self, on_loss: OnLoss) -> Result<(Opened, Option<String>), StoreError> {
-        fullfsync::warn_if_missing();
         let data_dir = &self.data_dir;
         fs::create_dir_all(data_dir).map_err(failed(OPEN, data_dir))?;
         let lock = DirectoryLock::take(data_dir)?;
@@ -103,6 +103,10 @@ impl RocksStore {
         }
 
         let state = RocksState::open(data_dir, create, shared, Arc::clone(&lock))?;
+        // An older release left them readable. The directory itself may be a mount point, or have other uses.
+        for name in ["log", "log.damaged", "state", "snapshots"] {
+            folder::make_private(&data_dir.join(name));
+        }
         lock.verify_if_damaged(|| log.read_all(&|| true).and_then(|()| state.read_all()))?;
         if format.is_none() {
             complete(data_dir)?;
@@ -117,6 +121,10 @@ impl RocksStore {
 impl Store for RocksStore {
     fn open(&self) -> Result<Opened, StoreError> {
         self.open_with(OnLoss::Refuse).map(|(opened, _)| opened)
+    }
+
+    fn has_data(&self) -> bool {
+        !matches!(self.data_dir.join("log").try_exists(), Ok(false))
     }
 }
 

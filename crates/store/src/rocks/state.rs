@@ -18,12 +18,12 @@ use rocksdb::WriteOptions;
 use super::engine::{Engine, Instance, Reader, room_for};
 use super::explain::{damaged, failed};
 use super::folder::{DirectoryLock, TemporaryFolder, remove_entries, sync_folder};
-use super::generation;
 use super::generation::GenerationId;
 use super::medium::free_bytes;
 use super::options::Shared;
 use super::snapshot::{Checkpointed, Receiver, Sealed};
 use super::threads::Threads;
+use super::{generation, small_files};
 use crate::{
     Batch, Read, Received, Snapshot, SnapshotFile, SnapshotReceiver, Space, StateStore, StoreError,
     StoreFuture, VisitAll,
@@ -134,6 +134,11 @@ impl RocksState {
     }
 }
 
+/// A compaction that fills the disk would stop the node.
+fn can_rewrite(engine: &Engine, folder: &Path, bytes: u64) -> Result<bool, StoreError> {
+    Ok(free_bytes(folder)? > bytes + bytes / 4 + engine.unflushed_bytes()? + LEAST_RECLAIMED)
+}
+
 impl Read for RocksState {
     fn get(&self, space: Space, key: &[u8]) -> Result<Option<Bytes>, StoreError> {
         self.live().engine.reader().get(space, key)
@@ -217,13 +222,28 @@ impl StateStore for RocksState {
         let live = self.live();
         let dead = live.engine.size(space, &start, &end)?;
         let rewritten = live.engine.size(space, &end, &[u8::MAX])?.min(MOST_REWRITTEN);
-        // A compaction that fills the disk would stop the node.
         let is_due = dead >= LEAST_RECLAIMED.max(rewritten / 8)
-            && free_bytes(&self.state_dir)?
-                > rewritten + rewritten / 4 + live.engine.unflushed_bytes()? + LEAST_RECLAIMED;
+            && can_rewrite(&live.engine, &self.state_dir, rewritten)?;
         Ok(is_due.then(|| {
-            self.threads.run(FLUSH, "state-reclaim", move |_| live.engine.compact(space, &start, &end))
+            self.threads.run(FLUSH, "state-reclaim", move |_| {
+                live.engine.flush()?;
+                live.engine.compact(space, &start, &end)
+            })
         }))
+    }
+
+    fn merge_small_files(&self) -> StoreFuture<()> {
+        let (live, state_dir) = (self.live(), self.state_dir.clone());
+        self.threads.run(FLUSH, "state-merge", move |closing| {
+            for small_files::Run { space, first, last } in small_files::runs(live.engine.tables()?) {
+                closing.check(FLUSH)?;
+                let rewritten = live.engine.size(space, &first, &last)?;
+                if rewritten <= MOST_REWRITTEN && can_rewrite(&live.engine, &state_dir, rewritten)? {
+                    live.engine.compact(space, &first, &last)?;
+                }
+            }
+            Ok(())
+        })
     }
 
     fn raise_format(&self, format: u32) -> Result<(), StoreError> {

@@ -58,7 +58,7 @@ struct SimulatedMedium {
 
 impl Medium for SimulatedMedium {
     fn health(&self) -> Result<Health, StoreError> {
-        Ok(Health { free_bytes: self.disk.free_bytes(self.process)?, holds_up_writes: false })
+        Ok(Health { free_bytes: self.disk.free_bytes(self.process)?, ..Health::default() })
     }
 }
 

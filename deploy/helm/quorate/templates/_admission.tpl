@@ -27,7 +27,7 @@ metadata:
     failurePolicy: {{ eq $webhook.fail "open" | ternary "Ignore" "Fail" }}
     timeoutSeconds: 10
     clientConfig:
-      service: {namespace: {{ quote $namespace }}, name: {{ $name }}, port: 8443, path: {{ last . }}}
+      service: {namespace: {{ quote $namespace }}, name: {{ $name }}, port: 8443, path: {{ with $root.Values.generated.pathSecret }}/{{ . }}{{ end }}{{ last . }}}
       {{- if $ca }}
       caBundle: {{ b64enc $ca }}
       {{- end }}

@@ -89,7 +89,7 @@ topologySpreadConstraints:
 {{ .Values.auth.existingSecret | default (print (include "quorate.name" .) "-tokens") }}
 {{- end }}
 
-{{/* Sets .Values.generated to the CA and the tokens: the installed ones, or else new ones, once for all templates. */}}
+{{/* Sets .Values.generated to the CA, the tokens and the webhook's secret: the installed ones, or else new ones, once for all templates. */}}
 {{- define "quorate.generate" -}}
 {{- if not .Values.generated }}
   {{- $name := include "quorate.name" . }}
@@ -108,6 +108,11 @@ topologySpreadConstraints:
     {{- range list "admin" "metrics" "kube" }}
       {{- $_ := set $generated.tokens . (get $installed . | b64dec | default (print "qrt_" (randBytes 32 | sha256sum))) }}
     {{- end }}
+  {{- end }}
+  {{- if and .Values.webhook.enabled (not .Values.webhook.clientCa) }}
+    {{- $installed := (lookup "v1" "Secret" .Release.Namespace (print $name "-kube-path")).data | default dict }}
+    {{- $secret := get $installed "secret" | b64dec | default (randBytes 32 | sha256sum | trunc 48) }}
+    {{- $_ := set $generated "pathSecret" (.Values.webhook.pathSecret | default $secret) }}
   {{- end }}
   {{- $_ := set .Values "generated" $generated }}
 {{- end }}

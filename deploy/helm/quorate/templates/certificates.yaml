@@ -10,7 +10,7 @@ metadata:
 spec:
   secretName: {{ index . 2 | quote }}
   issuerRef: {{ toJson $tls.issuerRef }}
-  duration: {{ mul $tls.days 24 }}h0m0s
+  duration: {{ mul ($tls.days | default 365) 24 }}h0m0s
   privateKey: {algorithm: ECDSA, rotationPolicy: Always}
   usages: [digital signature, server auth{{ if eq (index . 1) "node" }}, client auth{{ end }}]
   dnsNames: {{ last . | toJson }}

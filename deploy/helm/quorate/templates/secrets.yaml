@@ -1,7 +1,7 @@
 {{- include "quorate.generate" . }}
 {{- $name := include "quorate.name" . }}
 {{- $ca := .Values.generated.ca }}
-{{- $days := int .Values.tls.days }}
+{{- $days := int (.Values.tls.days | default 3650) }}
 {{- with $ca }}
 ---
 # No pod mounts it.
@@ -60,4 +60,14 @@ type: kubernetes.io/tls
 data:
   tls.crt: {{ b64enc $issued.Cert }}
   tls.key: {{ b64enc $issued.Key }}
+{{- end }}
+{{- with .Values.generated.pathSecret }}
+---
+apiVersion: v1
+kind: Secret
+metadata:
+  name: {{ $name }}-kube-path
+  {{- include "quorate.metadata" (list $ "webhook") | nindent 2 }}
+data:
+  secret: {{ b64enc . }}
 {{- end }}

@@ -72,7 +72,7 @@ spec:
     metadata:
       labels: {{- include "quorate.podLabels" (list $ "webhook") | nindent 8 }}
       annotations:
-        checksum/config: {{ print $config (get .Values.generated.tokens "kube") $webhook.clientCa | sha256sum }}
+        checksum/config: {{ print $config (get .Values.generated.tokens "kube") $webhook.clientCa (get .Values.generated "pathSecret") | sha256sum }}
         {{- with $webhook.podAnnotations }}{{ toYaml . | nindent 8 }}{{ end }}
     spec:
       {{- include "quorate.pod" . | nindent 6 }}
@@ -116,6 +116,8 @@ spec:
             {{- end }}
             {{- if $webhook.clientCa }}
             - --webhook-client-ca=/etc/quorate/config/client-ca.pem
+            {{- else }}
+            - --webhook-secret-file=/etc/quorate/path/secret
             {{- end }}
           ports:
             - {name: https, containerPort: 8443}
@@ -134,7 +136,14 @@ spec:
             - {name: config, mountPath: /etc/quorate/config, readOnly: true}
             - {name: tls, mountPath: /etc/quorate/tls, readOnly: true}
             - {name: ca, mountPath: /etc/quorate/ca, readOnly: true}
+            {{- if not $webhook.clientCa }}
+            - {name: path, mountPath: /etc/quorate/path, readOnly: true}
+            {{- end }}
       volumes:
+        {{- if not $webhook.clientCa }}
+        - name: path
+          secret: {secretName: {{ $name }}-path}
+        {{- end }}
         - name: config
           configMap: {name: {{ $name }}}
         - name: tls

@@ -1,4 +1,4 @@
-//! The verbs of backups: making one online, and verifying one offline.
+//! The verbs of backups: making one online, and listing and verifying them offline.
 
 use std::fs::File;
 use std::io::{IsTerminal as _, Write};
@@ -9,20 +9,23 @@ use clap::{Args, Subcommand};
 use quorate_client::Backup;
 use quorate_codec::proof::signed_note::NoteVerifier;
 use quorate_describe::utc;
+use quorate_engine::backup::catalog::{self, Listed};
 use quorate_engine::backup::verify::{Verified, verify};
 use serde_json::json;
 
 use super::restore::RestoreArgs;
 use crate::call::context::Context;
-use crate::call::event_source::open;
+use crate::call::event_source::{open, settings_of};
 use crate::call::failure::Failure;
-use crate::render::output::{Output, fields};
+use crate::render::output::{Output, fields, table};
 use crate::verbs::observe::audit::named;
 
 #[derive(Debug, Subcommand)]
 pub enum BackupCommand {
     /// Write a backup of the running cluster, consistent at one revision
     Create(CreateArgs),
+    /// List the scheduled backups in a folder or a bucket, without any node
+    List(ListArgs),
     /// Check a backup, without any node
     Verify(VerifyArgs),
     /// Fill the empty data directory of a node of a new cluster from a backup or an archive
@@ -37,6 +40,15 @@ pub struct CreateArgs {
     /// Back up what the node asked has applied: needs no quorum, and may lack acknowledged commands
     #[arg(long)]
     local: bool,
+}
+
+#[derive(Debug, Args)]
+pub struct ListArgs {
+    /// A folder, or s3://BUCKET/PREFIX [default: the configuration's backup.destination]
+    destination: Option<String>,
+    /// The configuration of a node
+    #[arg(long, env = "QUORATE_CONFIG", value_name = "PATH", required_unless_present = "destination")]
+    config: Option<PathBuf>,
 }
 
 const VERIFY_HELP: &str = "\
@@ -111,6 +123,39 @@ async fn copy<W: Write + Send + 'static>(mut backup: Backup, mut sink: W) -> Res
     }
     sink.flush()?;
     Ok(sink)
+}
+
+impl ListArgs {
+    pub(crate) async fn run(&self, output: &mut Output) -> Result<(), Failure> {
+        let configured = self.config.as_deref().map(quorate_config::load_backup).transpose();
+        let configured = configured.map_err(|error| Failure::Usage(error.to_string()))?.flatten();
+        let settings = match (&self.destination, configured) {
+            (Some(destination), configured) => settings_of(destination, &Vec::from_iter(&configured))?,
+            (None, Some(configured)) => configured,
+            (None, None) => {
+                return Err(Failure::Usage(
+                    "the configuration has no [backup]; name a destination".to_owned(),
+                ));
+            }
+        };
+        let listed = Box::pin(catalog::list(&settings)).await;
+        let listed =
+            listed.map_err(|error| Failure::File(format!("list {}: {error}", settings.destination)))?;
+        if output.is_json() {
+            let backups = listed.iter().map(|Listed { time, cluster, ledger, lineage, bytes, path }| {
+                json!({"time": time, "cluster": cluster, "ledger": ledger, "lineage": lineage, "bytes": bytes, "path": path})
+            });
+            return Ok(output.line(&json!({"backups": Vec::from_iter(backups)}).to_string())?);
+        }
+        if listed.is_empty() {
+            output.note(&format!("{} has no scheduled backup", settings.destination));
+            return Ok(());
+        }
+        let rows = listed.into_iter().map(|Listed { time, cluster, lineage, bytes, path, .. }| {
+            vec![time, cluster, lineage.to_string(), bytes.to_string(), path]
+        });
+        Ok(output.line(&table(&["time", "cluster", "#lineage", "#bytes", "path"], rows))?)
+    }
 }
 
 impl VerifyArgs {

@@ -6,7 +6,7 @@ use clap::{Args, Subcommand};
 use quorate_client::v1;
 use quorate_ledger::value::version::OLDEST_SERVED;
 
-use super::{provision, settings, upgrade};
+use super::{health, new_node, provision, replace, settings, upgrade};
 use crate::call::context::Context;
 use crate::call::failure::Failure;
 use crate::render::output::{or_dash, table, text_or_dash};
@@ -18,6 +18,8 @@ const DIGEST_SHOWN: usize = 12;
 pub enum ClusterCommand {
     /// Write a CA, certificates, configurations and credentials for a closed cluster; needs no node
     New(provision::NewArgs),
+    /// Write the configuration and the certificate of a node that joins or replaces a member; needs no node
+    NewNode(new_node::NewNodeArgs),
     /// Issue the certificate of a node, or renew it; needs no node
     Certificate(provision::CertificateArgs),
     /// Form the cluster from the members in the configuration of the node asked: once, on one node
@@ -32,6 +34,8 @@ pub enum ClusterCommand {
         #[arg(long)]
         no_digest: bool,
     },
+    /// Check the cluster: exits with 0 if it is healthy, 5 if it serves with a problem, and 1 if it does not serve
+    Health,
     /// Show the cluster settings, or change those that are given
     Settings(settings::SettingsArgs),
     /// Add a node as a learner, which does not vote
@@ -40,6 +44,8 @@ pub enum ClusterCommand {
     Promote(NodeArgs),
     /// Remove a node permanently; its id must never be reused
     Remove(NodeArgs),
+    /// Swap a running new node in for a member: add it, promote it, and remove the member
+    Replace(replace::ReplaceArgs),
     /// Give a member new addresses, once it runs there with its data
     Move(MoveArgs),
     /// List the members and their addresses, as the node asked knows them
@@ -128,6 +134,9 @@ impl ClusterCommand {
         let (response, done) = match self {
             Self::New(arguments) => return arguments.run(context.output),
             Self::Certificate(arguments) => return arguments.run(context.output),
+            Self::NewNode(arguments) => return arguments.run(context.output),
+            Self::Health => return health::run(context).await,
+            Self::Replace(arguments) => return Box::pin(arguments.run(context)).await,
             Self::Init { cluster_version } => {
                 let response = client.initialize_at(cluster_version.unwrap_or(0)).await?;
                 context.output.show(&response, formed)?;
@@ -302,7 +311,7 @@ fn storage(nodes: &[v1::NodeStatus]) -> String {
 }
 
 /// With the problems of its links, but for those to nodes whose own rows say that they are unreachable.
-fn problems(node: &v1::NodeStatus, all: &[v1::NodeStatus]) -> String {
+pub(super) fn problems(node: &v1::NodeStatus, all: &[v1::NodeStatus]) -> String {
     let unreachable = all.iter().filter(|node| node.role() == v1::Role::Unreachable);
     let is_told =
         |id| unreachable.clone().any(|node| node.member.as_ref().is_some_and(|it| it.node_id == id));

@@ -20,7 +20,7 @@ use crate::render::output::Output;
 
 const FIRST_PORT: u16 = 7101;
 /// From the client port to the peer port, and on to the HTTP port.
-const PORT_STEP: u16 = 100;
+pub(super) const PORT_STEP: u16 = 100;
 /// Where the package's service may write.
 const DATA_DIR: &str = "/var/lib/quorate";
 
@@ -68,9 +68,9 @@ struct Common {
     /// Of the cluster [default: that of the CA; for a new one, quorate]
     #[arg(long, value_parser = cluster_name)]
     name: Option<String>,
-    /// How long a node's certificate is valid
-    #[arg(long, value_name = "N", default_value_t = 365, value_parser = clap::value_parser!(u32).range(1..=3_650))]
-    days: u32,
+    /// How long a node's certificate is valid [default: as long as its CA]
+    #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=3_650))]
+    days: Option<u32>,
 }
 
 fn cluster_name(text: &str) -> Result<String, String> {
@@ -110,7 +110,7 @@ fn host(text: &str) -> Result<String, String> {
     }
 }
 
-fn seat(text: &str) -> Result<(String, Option<u16>), String> {
+pub(super) fn seat(text: &str) -> Result<(String, Option<u16>), String> {
     let (name, port) = match text.trim().rsplit_once(':') {
         Some(parts)
             if !text.contains('/') && text.trim().trim_matches(['[', ']']).parse::<Ipv6Addr>().is_err() =>
@@ -127,7 +127,7 @@ fn seat(text: &str) -> Result<(String, Option<u16>), String> {
     ))
 }
 
-fn address(host: &str, port: u16) -> String {
+pub(super) fn address(host: &str, port: u16) -> String {
     if host.contains(':') { format!("[{host}]:{port}") } else { format!("{host}:{port}") }
 }
 
@@ -135,25 +135,48 @@ fn write(path: &Path, text: &str) -> Result<(), Failure> {
     std::fs::write(path, text).map_err(|error| Failure::file(path, &error))
 }
 
-impl Common {
-    fn issue(
-        &self,
-        ca: &Issued,
-        node: (&str, u64),
-        hosts: &[String],
-        directory: &Path,
-    ) -> Result<(), Failure> {
-        let issued = authority::issue(ca, node, hosts, now_ms(), self.days);
-        let issued = issued.map_err(|error| Failure::Usage(format!("the CA cannot sign: {error}")))?;
-        std::fs::create_dir_all(directory).map_err(|error| Failure::file(directory, &error))?;
-        // While a CA is replaced the file has both.
-        let trusted = directory.join("ca.pem");
-        let before = std::fs::read_to_string(&trusted).unwrap_or_default();
-        if !before.contains(ca.certificate.trim()) {
-            write(&trusted, format!("{}\n{}", before.trim_end(), ca.certificate).trim_start())?;
-        }
-        write_pair(directory, "node", &issued)
+/// A node on loopback listens only there.
+pub(super) fn listen_address(host: &str, port: u16) -> String {
+    match address(host, port) {
+        own if is_loopback(&own) => own,
+        _ => address(if host.contains(':') { "::" } else { "0.0.0.0" }, port),
     }
+}
+
+/// The names in a node's certificate. An operator on the node itself reaches it by loopback.
+pub(super) fn node_hosts(host: &str) -> Vec<String> {
+    let mut hosts = Vec::from([host, "localhost", "127.0.0.1"].map(str::to_owned));
+    hosts.sort();
+    hosts.dedup();
+    hosts
+}
+
+pub(super) fn read_authority(directory: &Path) -> Result<Issued, Failure> {
+    let read = |name| {
+        let path = directory.join(name);
+        std::fs::read_to_string(&path).map_err(|error| Failure::file(&path, &error))
+    };
+    Ok(Issued { certificate: read("ca.pem")?, key: read("ca.key")? })
+}
+
+/// Writes node.pem, node.key and ca.pem.
+pub(super) fn issue(
+    ca: &Issued,
+    node: (&str, u64),
+    hosts: &[String],
+    days: Option<u32>,
+    directory: &Path,
+) -> Result<(), Failure> {
+    let issued = authority::issue(ca, node, hosts, now_ms(), days);
+    let issued = issued.map_err(|error| Failure::Usage(format!("the CA cannot sign: {error}")))?;
+    std::fs::create_dir_all(directory).map_err(|error| Failure::file(directory, &error))?;
+    // While a CA is replaced the file has both.
+    let trusted = directory.join("ca.pem");
+    let before = std::fs::read_to_string(&trusted).unwrap_or_default();
+    if !before.contains(ca.certificate.trim()) {
+        write(&trusted, format!("{}\n{}", before.trim_end(), ca.certificate).trim_start())?;
+    }
+    write_pair(directory, "node", &issued)
 }
 
 fn write_pair(directory: &Path, name: &str, issued: &Issued) -> Result<(), Failure> {
@@ -164,21 +187,18 @@ fn write_pair(directory: &Path, name: &str, issued: &Issued) -> Result<(), Failu
 
 impl CertificateArgs {
     pub(crate) fn run(&self, output: &mut Output) -> Result<(), Failure> {
-        let read = |name| {
-            let path = self.ca.join(name);
-            std::fs::read_to_string(&path).map_err(|error| Failure::file(&path, &error))
-        };
-        let ca = Issued { certificate: read("ca.pem")?, key: read("ca.key")? };
+        let ca = read_authority(&self.ca)?;
         let (Self { node_id, hosts, .. }, Common { out, name, days }) = (self, &self.common);
         let name = name.clone().or_else(|| authority::cluster_of(&ca.certificate));
         let name = name.ok_or_else(|| Failure::Usage("the CA names no cluster; give --name".to_owned()))?;
-        self.common.issue(&ca, (&name, *node_id), hosts, out)?;
+        issue(&ca, (&name, *node_id), hosts, *days, out)?;
+        let lifetime = days.map_or_else(|| "as long as its CA".to_owned(), |days| format!("{days} days"));
         Ok(output.line(&match output.is_json() {
             true => {
                 json!({"directory": out.to_string_lossy(), "cluster": name, "node_id": node_id}).to_string()
             }
             false => format!(
-                "issued: node.pem and node.key in {}, for node {node_id} of {name} and {days} days",
+                "issued: node.pem and node.key in {}, for node {node_id} of {name} and {lifetime}",
                 out.display()
             ),
         })?)
@@ -243,11 +263,7 @@ impl NewArgs {
         let token = token::generate();
         for (node_id, (host, _)) in (1..).zip(&seats) {
             let directory = root.join(format!("node{node_id}"));
-            // An operator on the node itself reaches it by loopback.
-            let mut hosts = Vec::from([host, "localhost", "127.0.0.1"].map(str::to_owned));
-            hosts.sort();
-            hosts.dedup();
-            self.common.issue(&ca, (name, node_id), &hosts, &directory)?;
+            issue(&ca, (name, node_id), &node_hosts(host), self.common.days, &directory)?;
             write(
                 &directory.join("quorate.toml"),
                 &(configuration(name, node_id, &seats, &directory, &token) + &sections),
@@ -286,10 +302,7 @@ fn configuration(
 ) -> String {
     let (_, &(host, port)) = (1..).zip(seats).find(|(id, _)| *id == node_id).expect("it is one of them");
     let is_local = is_loopback(&address(host, port));
-    let listen = |step: u16| match host {
-        _ if is_local => address(host, port + step * PORT_STEP),
-        _ => address(if host.contains(':') { "::" } else { "0.0.0.0" }, port + step * PORT_STEP),
-    };
+    let listen = |step: u16| listen_address(host, port + step * PORT_STEP);
     let data_dir = match seats.iter().filter(|(other, _)| *other == host).count() {
         _ if is_local => directory.join("data").to_string_lossy().into_owned(),
         1 => DATA_DIR.to_owned(),

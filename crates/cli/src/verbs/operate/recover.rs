@@ -68,19 +68,19 @@ impl RecoverArgs {
             return Ok((last > revision).then_some(loss));
         }
         Err(BackupError::Refused(format!(
-            "not recovered: {loss}\nrestore a backup with --roll-forward instead; to give them up, add --force"
+            "not recovered: {loss}\nrestore a backup instead, which rolls forward with the archive; to give them up, add --force"
         )))
     }
 
     pub(crate) async fn run(
         &self,
         credentials: &Credentials,
-        use_tls: bool,
+        scheme: &str,
         output: &mut Output,
     ) -> Result<(), Failure> {
         let config = config::load(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
         let survivor = Survivor::open(&config).await?;
-        let warning = warning(&config, (credentials, use_tls), &survivor).await?;
+        let warning = warning(&config, (credentials, scheme), &survivor).await?;
         let mut plan = survivor.plan(self.before_entry, self.force, crate::call::context::now_ms()).await?;
         if let Some((archive, lineage)) = config.archive.as_ref().zip(survivor.lineage()) {
             let loss =
@@ -187,7 +187,7 @@ fn left_out_json(plan: &Plan) -> Vec<Value> {
 /// Says what else may be lost. Refuses while the others can go on, or one of them has more.
 async fn warning(
     config: &Config,
-    (credentials, use_tls): (&Credentials, bool),
+    (credentials, scheme): (&Credentials, &str),
     survivor: &Survivor,
 ) -> Result<String, BackupError> {
     let (own, mut text) = (survivor.standing(), String::new());
@@ -197,7 +197,6 @@ async fn warning(
              that log is now cut at the damage, and log.damaged in the data directory is a copy from before\n"
         ));
     }
-    let scheme = if use_tls { "https://" } else { "" };
     let probes = survivor.others().map(async |(id, address)| {
         (id, address, probe(config, credentials, id, &format!("{scheme}{address}")).await)
     });

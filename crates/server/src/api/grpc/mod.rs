@@ -30,7 +30,8 @@ use quorate_node::Node;
 use quorate_node::deadline::Came;
 use tokio::time::Instant;
 use tonic::body::Body;
-use tonic::codegen::http::{Request, Response};
+use tonic::codegen::http::header::CONTENT_TYPE;
+use tonic::codegen::http::{HeaderValue, Request, Response, StatusCode};
 use tonic::service::Routes;
 use tower::Service;
 
@@ -59,7 +60,12 @@ impl Services {
             service::Service::new(
                 Arc::clone(node),
                 metrics,
-                Arc::new(service::Gate::new(Default::default(), Default::default(), None)),
+                Arc::new(service::Gate::new(
+                    Default::default(),
+                    service::BeforeAuth::Everybody,
+                    Default::default(),
+                    None,
+                )),
             ),
             max_message_bytes,
             others,
@@ -84,6 +90,16 @@ impl Service<Request<Body>> for Services {
 
     fn call(&mut self, mut request: Request<Body>) -> Answering {
         let all = &*self.0;
+        if !is_grpc(&request) {
+            let mut refusal =
+                tonic::Status::invalid_argument("the content type must be application/grpc").into_http();
+            *refusal.status_mut() = StatusCode::UNSUPPORTED_MEDIA_TYPE;
+            let answer: Answer = Box::pin(std::future::ready(Ok(refusal)));
+            return Answering {
+                answer: Isolated::new("a refusal", Either::Left(answer)),
+                max_message_bytes: None,
+            };
+        }
         let Some(operation) = dispatch::operation_at(request.uri().path()) else {
             let answer: Answer = Box::pin(all.others.clone().call(request));
             let answer = Isolated::new("health or reflection", Either::Left(answer));
@@ -114,6 +130,12 @@ impl Service<Request<Body>> for Services {
         let answer = Isolated::when(operation.only_reads(), operation.name(), answer);
         Answering { answer, max_message_bytes: Some(all.adapter.max_message_bytes) }
     }
+}
+
+/// A web page can make a browser send the content types of forms to any origin, but not this one.
+fn is_grpc(request: &Request<Body>) -> bool {
+    let content_type = request.headers().get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
+    matches!(content_type.strip_prefix(b"application/grpc"), Some([] | [b'+' | b';', ..]))
 }
 
 impl All {

@@ -23,7 +23,6 @@ mod watch;
 use std::path::PathBuf;
 use std::sync::Arc;
 
-use quorate_codec::access;
 use quorate_config::AuthSettings;
 use quorate_config::auth::oidc::{Provider, Providers};
 use quorate_ledger::Rejection;
@@ -37,11 +36,20 @@ use self::session::Sessions;
 pub(crate) use self::watch::Watched;
 use crate::service::{Caller, Failure, Operation, Service};
 
+/// Whom a node serves while its ledger has no authentication.
+#[derive(Clone, Copy, PartialEq, Eq)]
+pub(crate) enum BeforeAuth {
+    Everybody,
+    /// The holder of this token, who forms the cluster and becomes its first administrator.
+    FirstToken(TokenHash),
+    /// It waits for the ledger of a secured cluster.
+    Nobody,
+}
+
 /// What one node knows of its callers besides the ledger.
 pub(crate) struct Gate {
     pub(crate) oidc: Providers,
-    /// The only token until the ledger has authentication.
-    pub(super) first_token: Option<TokenHash>,
+    pub(super) before_auth: BeforeAuth,
     /// Where a recovery token may lie.
     data_dir: Option<PathBuf>,
     sessions: Sessions,
@@ -49,17 +57,23 @@ pub(crate) struct Gate {
 }
 
 impl Gate {
-    pub(crate) fn new(settings: AuthSettings, oidc: Providers, data_dir: Option<PathBuf>) -> Self {
-        // One that nobody has keeps the node closed.
-        let first_token =
-            settings.first_token_hash.as_ref().map(|text| access::hash("", text).unwrap_or_default());
-        Self { oidc, first_token, data_dir, sessions: Sessions::default(), limits: Limits::new(settings) }
+    pub(crate) fn new(
+        settings: AuthSettings,
+        before_auth: BeforeAuth,
+        oidc: Providers,
+        data_dir: Option<PathBuf>,
+    ) -> Self {
+        Self { oidc, before_auth, data_dir, sessions: Sessions::default(), limits: Limits::new(settings) }
     }
 
     /// Whether a caller without credentials may do anything.
     pub(crate) fn is_open(&self, node: &Node) -> bool {
         let state = node.state();
-        if state.has_auth() { state.principal(ANONYMOUS).is_some() } else { self.first_token.is_none() }
+        if state.has_auth() {
+            state.principal(ANONYMOUS).is_some()
+        } else {
+            self.before_auth == BeforeAuth::Everybody
+        }
     }
 }
 
@@ -70,7 +84,7 @@ impl Service {
 
     /// Whether callers are asked who they are.
     pub(crate) fn has_auth(&self) -> bool {
-        self.node.access_generation() > 0 || self.gate.first_token.is_some()
+        self.node.access_generation() > 0 || self.gate.before_auth != BeforeAuth::Everybody
     }
 
     /// A new cluster serves its ledger only once it has its version. The calls that form or inspect it do not wait.

@@ -13,7 +13,7 @@ use quorate_ledger::access::{self, Identity, PrincipalName, Rights, TokenHash};
 use quorate_node::{Error, ErrorKind};
 use tokio::time::Instant;
 
-use super::link;
+use super::{BeforeAuth, link};
 use crate::service::call::session::{Proof, Session};
 use crate::service::call::sight::Sight;
 use crate::service::{Caller, Failure, Service};
@@ -209,12 +209,24 @@ impl Service {
         self.node.check_state()?;
         let state = self.node.state();
         if !state.has_auth() {
-            let is_first = |first| matches!(proof, Proof::Token(hash) if hash == first);
-            return match self.gate.first_token.is_none_or(is_first) {
-                true => Ok(Arc::new(Session::nobody(proof, generation, Rights::ALL))),
-                false => Err(unauthenticated(
-                    "until the cluster is formed this node takes only the first administrator's token",
+            const FIRST_TOKEN_ONLY: &str =
+                "until the cluster is formed this node takes only the first administrator's token";
+            return match (self.gate.before_auth, &proof) {
+                (BeforeAuth::Nobody, _) => Err(untried(
+                    "it has not received a ledger with authentication yet; add it to a secured cluster, or start it \
+                     with QUORATE_INSECURE=1 and without auth.first_token_hash",
                 )),
+                (BeforeAuth::FirstToken(first), _) if !matches!(proof, Proof::Token(hash) if hash == first) =>
+                {
+                    // Without a ledger, it cannot tell whether the other nodes know the caller.
+                    let may_be_known = state.revision() == 0 && !matches!(proof, Proof::Nothing);
+                    Err(if may_be_known {
+                        untried(FIRST_TOKEN_ONLY)
+                    } else {
+                        unauthenticated(FIRST_TOKEN_ONLY)
+                    })
+                }
+                _ => Ok(Arc::new(Session::nobody(proof, generation, Rights::ALL))),
             };
         }
         let mut session = self.identified(&state, proof, generation)?;

@@ -10,7 +10,7 @@ use quorate_proto::v1;
 use tokio::time::Instant;
 
 use crate::service::write::prepare::identified;
-use crate::service::{Caller, Command as _, DEFAULT_TIMEOUT, Failure, Service};
+use crate::service::{BeforeAuth, Caller, Command as _, DEFAULT_TIMEOUT, Failure, Service};
 
 /// How often an upgrade is proposed while the floor of request ids moves under it. After the first, it seldom moves.
 const ROUNDS: u8 = 3;
@@ -58,7 +58,7 @@ impl Service {
                 );
                 Error::new(ErrorKind::Unavailable, problem)
             })?;
-        if let Some(hash) = self.gate.first_token {
+        if let BeforeAuth::FirstToken(hash) = self.gate.before_auth {
             let init = v1::InitAuthRequest { token_hash: encode_hash(&hash), ..Default::default() };
             Box::pin(init.execute(self, &self.without_doubt(caller)?)).await.map_err(|failure| {
                 let cause = failure.detail(usize::MAX).message;

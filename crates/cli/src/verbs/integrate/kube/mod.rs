@@ -11,7 +11,7 @@ use quorate_base::net::{Net, TcpNet};
 use quorate_base::values::kubernetes::is_dns_name;
 use quorate_client::{Client, ClientOptions, Credentials};
 use quorate_config::tls::Tls;
-use quorate_config::{TlsSettings, telemetry};
+use quorate_config::{TlsSettings, is_loopback, source, telemetry};
 use quorate_kube::{Access, ConfigFile, Error, Kube, Settings};
 use tokio::signal::unix::{SignalKind, signal};
 
@@ -25,6 +25,8 @@ use crate::call::failure::Failure;
 pub(crate) const CALL_TIMEOUT: Duration = Duration::from_secs(4);
 /// For one call of a full comparison, which may repair thousands of holds.
 const BULK_TIMEOUT: Duration = Duration::from_secs(60);
+
+const MIN_SECRET_LENGTH: usize = 32;
 
 /// The arguments of `quorate kube`.
 #[derive(Debug, Args)]
@@ -53,6 +55,12 @@ struct ServeArgs {
     /// Take reviews only from clients with a certificate of this CA
     #[arg(long, value_name = "FILE")]
     webhook_client_ca: Option<PathBuf>,
+    /// Take reviews only under /SECRET/validate and so on, with the secret in this file
+    #[arg(long, value_name = "FILE")]
+    webhook_secret_file: Option<PathBuf>,
+    /// Take reviews beyond loopback from any caller
+    #[arg(long, env = "QUORATE_INSECURE", value_parser = clap::builder::BoolishValueParser::new())]
+    insecure: bool,
     /// How to reach the API server; by default as the pod's service account
     #[arg(long, value_name = "FILE")]
     kubeconfig: Option<PathBuf>,
@@ -155,6 +163,7 @@ impl ServeArgs {
             consumer: format!("kube/{}", self.cluster),
             fails_open: self.fail.eq_ignore_ascii_case("open"),
             needs_client_certificate: self.webhook_client_ca.is_some(),
+            path_secret: self.path_secret()?,
             admission_ttl_ms: self.admission_ttl,
             reconcile_interval: self.reconcile_every,
             resources,
@@ -193,6 +202,31 @@ impl ServeArgs {
             }
         };
         ended.map_err(failure)
+    }
+
+    /// Fails if anybody beyond loopback could send reviews, which take holds and preempt jobs.
+    fn path_secret(&self) -> Result<Option<String>, Failure> {
+        let Some(path) = &self.webhook_secret_file else {
+            if self.webhook_client_ca.is_some() || self.insecure || is_loopback(&self.listen) {
+                return Ok(None);
+            }
+            return Err(Failure::Usage(format!(
+                "the webhook listens on {}, and would take reviews from anyone\n  \
+                 To admit only the API server, give --webhook-secret-file or --webhook-client-ca.\n  \
+                 To run it unprotected on a network that you trust, set QUORATE_INSECURE=1.",
+                self.listen
+            )));
+        };
+        let text = source::read(path).map_err(|error| Failure::file(path, &error))?;
+        let secret = text.trim();
+        // Kubernetes accepts only a DNS name as a segment of a webhook's path.
+        if secret.len() < MIN_SECRET_LENGTH || !is_dns_name(secret) {
+            return Err(Failure::Usage(format!(
+                "{} must have at least {MIN_SECRET_LENGTH} of a-z and 0-9; write it with: openssl rand -hex 24",
+                path.display()
+            )));
+        }
+        Ok(Some(secret.to_owned()))
     }
 
     fn tls(&self) -> Result<Arc<Tls>, Failure> {

@@ -11,7 +11,6 @@ use crate::call::context::now_ms;
 use crate::call::failure::Failure;
 
 const READS_PER_SECOND: u32 = 200;
-const CERTIFICATE_DAYS: u32 = 365;
 
 #[derive(Debug, Args)]
 pub(super) struct LifecycleArgs {
@@ -81,7 +80,7 @@ fn issue_credentials(count: u64) -> Result<Security, Box<dyn std::error::Error>>
     let ca = authority::new_authority(CLUSTER_NAME, now_ms())?;
     let (hosts, mut nodes) = (["127.0.0.1".to_owned()], Vec::new());
     for node_id in 1..=count {
-        let issued = authority::issue(&ca, (CLUSTER_NAME, node_id), &hosts, now_ms(), CERTIFICATE_DAYS)?;
+        let issued = authority::issue(&ca, (CLUSTER_NAME, node_id), &hosts, now_ms(), None)?;
         nodes.push((issued.certificate, issued.key));
     }
     let token = token::generate();

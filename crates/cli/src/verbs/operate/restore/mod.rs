@@ -1,0 +1,280 @@
+//! `backup restore`: fills a data directory from a backup and the events after it.
+
+mod choice;
+mod report;
+
+use std::io::Read;
+
+use clap::Args;
+use quorate_base::rng::{Rng as _, SystemRng};
+use quorate_codec::proof::signed_note::NoteVerifier;
+use quorate_config::{BackupSettings, Config, StartArgs};
+use quorate_engine::archive::lineage::Lineages;
+use quorate_engine::backup::BackupError;
+use quorate_engine::backup::header::Header;
+use quorate_engine::backup::ownership::LedgerId;
+use quorate_engine::backup::restore::{Restored, restore};
+use quorate_engine::backup::roll_forward::{RollForward, Target};
+use quorate_engine::backup::verify::Verified;
+
+use self::choice::{Course, backups_in};
+use self::report::Report;
+use crate::args::times::Bound;
+use crate::call::context::now_ms;
+use crate::call::event_source::{LineageArg, archive_at, lineages, open, open_within};
+use crate::call::failure::Failure;
+use crate::render::output::Output;
+
+const RESTORE_HELP: &str = "\
+It adds the later events from the configuration's archive, up to the target or to its end.
+Run it for one of the `members` in the configuration, and the command that it prints for the others.
+Then start the nodes: they form the cluster without `cluster init`, and begin a new epoch.
+The backup is verified on the way; if it does not verify, nothing is left behind.";
+
+#[derive(Debug, Args)]
+#[command(after_help = RESTORE_HELP)]
+pub struct RestoreArgs {
+    /// A backup (a file, an s3:// URL, or - for standard input), a destination for its newest backup, or an archive
+    /// [default: the configuration's backup.destination]
+    file: Option<String>,
+    /// Restore the backup alone, and give up the later events of the archive
+    #[arg(long, conflicts_with_all = ["events", "to_revision", "to_time"])]
+    no_roll_forward: bool,
+    /// Roll forward with the archive of the configuration, as is the default
+    #[arg(long, conflicts_with_all = ["events", "no_roll_forward"])]
+    roll_forward: bool,
+    /// Roll forward with the later events of this `quorate events export`, or of this archive
+    #[arg(long, value_name = "EXPORT")]
+    events: Option<String>,
+    /// Roll forward up to this event [default: the last there is]
+    #[arg(long, value_name = "N")]
+    to_revision: Option<u64>,
+    /// Roll forward up to this log time: 2026-11-21T12:00:00Z, 2026-11-21, or how long ago like 2h
+    #[arg(long, value_name = "TIME", conflicts_with = "to_revision")]
+    to_time: Option<Bound>,
+    #[command(flatten)]
+    lineage: LineageArg,
+    /// The verifier key of a node whose signature is believed; may be given more than once
+    #[arg(long, value_name = "KEY")]
+    key: Vec<NoteVerifier>,
+    #[command(flatten)]
+    node: StartArgs,
+}
+
+/// Where the events after the backup come from.
+enum Later {
+    Nowhere,
+    Archive(BackupSettings),
+    Export(String),
+}
+
+/// One run of the subcommand.
+struct Restore<'a> {
+    arguments: &'a RestoreArgs,
+    config: &'a Config,
+    /// The configured destinations, which give the endpoint of a bucket.
+    stores: Vec<&'a BackupSettings>,
+    target: Target,
+    /// As the user gave it, or from the configuration.
+    source: &'a str,
+}
+
+fn misuse<T>(problem: &str) -> Result<T, Failure> {
+    Err(Failure::Usage(problem.to_owned()))
+}
+
+impl RestoreArgs {
+    pub(crate) async fn run(&self, output: &mut Output) -> Result<(), Failure> {
+        let config = &quorate_config::load(&self.node).map_err(|error| Failure::Usage(error.to_string()))?;
+        let target = match (self.to_revision, self.to_time) {
+            (Some(revision), _) => Target::Revision(revision),
+            (None, Some(time)) => Target::Time(time.ms(now_ms())),
+            (None, None) => Target::End,
+        };
+        let Some(source) = self.file.as_ref().or(config.backup.as_ref().map(|backup| &backup.destination))
+        else {
+            return misuse("name a backup, or use a configuration with [backup]");
+        };
+        let stores = config.archive.iter().map(|archive| &archive.store).chain(&config.backup).collect();
+        let restore = Restore { arguments: self, config, stores, target, source };
+        Box::pin(restore.run(output)).await?.show(output, config, target).await
+    }
+}
+
+impl Restore<'_> {
+    async fn run(&self, output: &mut Output) -> Result<Report, Failure> {
+        let (arguments, destination) = (self.arguments, archive_at(self.source, &self.stores)?);
+        let backups = match &destination {
+            None => vec![self.source.to_owned()],
+            Some(destination) => {
+                match backups_in(destination, &self.config.cluster, arguments.lineage.lineage, self.target)
+                    .await?
+                {
+                    Some(backups) => backups,
+                    None if arguments.file.is_none() => {
+                        return Err(BackupError::Refused(format!("{} has no backup", self.source)).into());
+                    }
+                    None if arguments.events.is_some() || arguments.no_roll_forward => {
+                        return misuse(
+                            "an archive is rolled forward with its own events: leave out --events and --no-roll-forward",
+                        );
+                    }
+                    None => {
+                        return self
+                            .start_from_archive(lineages(destination, None).await?, None, output)
+                            .await;
+                    }
+                }
+            }
+        };
+        let later = self.later()?;
+        if destination.is_none() && !matches!(later, Later::Archive(_)) {
+            arguments.lineage.refuse()?;
+        }
+        // The last backup that was tried and is after the target.
+        let mut too_new = None;
+        for (position, file) in backups.iter().enumerate() {
+            let mut origin = None;
+            match Box::pin(self.start_from_backup(file, &later, &mut origin)).await {
+                Err(Failure::Backup(error @ BackupError::AfterTarget { .. })) => {
+                    output.note(&format!("skipped {file}: {error}"));
+                    too_new = origin;
+                }
+                Err(Failure::Backup(error @ BackupError::Damaged(_))) if position + 1 < backups.len() => {
+                    output.note(&format!("warning: skipped {file}: {error}"));
+                }
+                ended => return ended,
+            }
+        }
+        match later {
+            Later::Archive(settings) => {
+                let ledger = too_new.as_ref().and_then(|backup| backup.ledger);
+                let all = lineages(&settings, ledger).await?;
+                self.start_from_archive(all, too_new.map(|backup| backup.lineage), output).await
+            }
+            Later::Export(file) if file != "-" => {
+                let forward = RollForward { export: open(&file)?, target: self.target };
+                let restored = self.fill(None, None, |_| Ok(Some(forward))).await?;
+                Ok(self.report(self.source, restored, None, None))
+            }
+            _ => Err(BackupError::Refused(
+                "no backup precedes the target; give an export or an archive that begins with event 1 as --events".to_owned(),
+            )
+            .into()),
+        }
+    }
+
+    fn later(&self) -> Result<Later, Failure> {
+        let arguments = self.arguments;
+        Ok(match (arguments.events.as_deref(), &self.config.archive) {
+            (Some("-"), _) if self.source == "-" => {
+                return misuse("only one of the backup and the export can be standard input");
+            }
+            (Some(events), _) => archive_at(events, &self.stores)?
+                .map_or_else(|| Later::Export(events.to_owned()), Later::Archive),
+            (None, Some(archive)) if !arguments.no_roll_forward => Later::Archive(archive.store.clone()),
+            (None, _) if matches!(self.target, Target::End) => Later::Nowhere,
+            (None, _) => return misuse("a target needs --events, or a configuration with [archive]"),
+        })
+    }
+
+    /// `origin` is set once the backup has verified.
+    async fn start_from_backup(
+        &self,
+        file: &str,
+        later: &Later,
+        origin: &mut Option<Origin>,
+    ) -> Result<Report, Failure> {
+        let (header, backup) = Header::peek(open_within(file, &self.stores)?)?;
+        let (ledger, target) = (header.first_leaf.map(LedgerId::of), self.target);
+        let archive = match (later, &self.config.archive) {
+            (Later::Archive(settings), _) => Some(lineages(settings, ledger).await.map_err(with_way_out)?),
+            // The omitted events come from the archive also without a roll forward.
+            (_, Some(configured)) if header.is_thin() => Some(lineages(&configured.store, ledger).await?),
+            _ => None,
+        };
+        let export = if let Later::Export(file) = later { Some(open(file)?) } else { None };
+        let mut followed = None;
+        let forward = |backup: &Verified| {
+            *origin = Some(Origin { ledger, lineage: backup.lineage });
+            match (later, &archive) {
+                (Later::Archive(_), Some(all)) => {
+                    let (chosen, own) =
+                        (self.arguments.lineage.lineage, (backup.lineage, backup.checkpoint.time));
+                    let course = Course::new(all, chosen, own, self.config, target).map_err(with_way_out)?;
+                    followed = Some(course.0.lineage.id);
+                    course.after(backup)
+                }
+                (Later::Nowhere, _) if backup.archived_through > 0 && !self.arguments.no_roll_forward => {
+                    let problem = "the backup's cluster had an archive, and this configuration has none; name it with --events";
+                    Err(with_way_out(BackupError::Refused(problem.to_owned())))
+                }
+                _ => Ok(export.map(|export| RollForward { export, target })),
+            }
+        };
+        let restored = self.fill(Some(Box::new(backup)), archive.as_ref(), forward).await?;
+        Ok(self.report(file, restored, followed, archive))
+    }
+
+    /// From a snapshot or from the first event. `lineage` is that of a backup which was too new.
+    async fn start_from_archive(
+        &self,
+        all: Lineages,
+        lineage: Option<u64>,
+        output: &mut Output,
+    ) -> Result<Report, Failure> {
+        let chosen = self.arguments.lineage.lineage;
+        if chosen.or(lineage).is_none() {
+            all.check_sole_ledger().map_err(BackupError::Refused)?;
+        }
+        let course =
+            Course::new(&all, chosen, (lineage.unwrap_or(all.oldest()), 0), self.config, self.target)?;
+        let snapshot = course.snapshot(output)?.map(|snapshot| Box::new(snapshot) as Box<dyn Read>);
+        let restored = self.fill(snapshot, Some(&all), |backup| course.after(backup)).await?;
+        let followed = course.0.lineage.id;
+        Ok(self.report(self.source, restored, Some(followed), Some(all)))
+    }
+
+    async fn fill(
+        &self,
+        backup: Option<Box<dyn Read>>,
+        archive: Option<&Lineages>,
+        forward: impl FnOnce(&Verified) -> Result<Option<RollForward>, BackupError>,
+    ) -> Result<Restored, BackupError> {
+        restore(self.config, backup, &self.arguments.key, archive, forward, SystemRng.secret()).await
+    }
+
+    /// Pins the backup, the revision and the lineage, since the destinations may grow before the next node is restored.
+    fn report(
+        &self,
+        source: &str,
+        restored: Restored,
+        lineage: Option<u64>,
+        archive: Option<Lineages>,
+    ) -> Report {
+        let arguments = self.arguments;
+        let mut command = Vec::from(["quorate", "backup", "restore", source].map(str::to_owned));
+        let mut add = |flag: &str, value: &dyn ToString| command.extend([flag.to_owned(), value.to_string()]);
+        arguments.events.iter().for_each(|events| add("--events", events));
+        if lineage.is_some() || arguments.events.is_some() {
+            add("--to-revision", &restored.reached.revision);
+        }
+        lineage.iter().for_each(|id| add("--lineage", id));
+        arguments.key.iter().for_each(|key| add("--key", key));
+        add("--config", &"NODE.toml");
+        command.extend(arguments.no_roll_forward.then(|| "--no-roll-forward".to_owned()));
+        Report { restored, lineage, archive, command }
+    }
+}
+
+/// The ledger and the history that a backup belongs to.
+struct Origin {
+    ledger: Option<LedgerId>,
+    lineage: u64,
+}
+
+fn with_way_out(error: BackupError) -> BackupError {
+    BackupError::Refused(format!(
+        "{error}\n  To restore the backup alone, and lose everything after it, give --no-roll-forward."
+    ))
+}
