@@ -145,14 +145,14 @@ async fn a_node_that_cannot_write_more_has_acknowledged_nothing_that_it_does_not
 
 /// A small disk of its own, which nobody else sees. It is in memory: for once that does not matter, as
 /// nobody takes its power. It is gone when its owner is, however that ends.
-struct SmallDisk {
+pub struct SmallDisk {
     holder: Child,
     path: PathBuf,
 }
 
 impl SmallDisk {
     /// `None` where users may not have name spaces.
-    fn at(path: &Path, mebibytes: u64) -> Option<Self> {
+    pub fn at(path: &Path, mebibytes: u64) -> Option<Self> {
         fs::create_dir_all(path).expect("a folder");
         let script = "mount -t tmpfs -o size=$1m small \"$0\" && echo mounted && exec cat";
         let mut holder = Program::new("unshare")
@@ -171,12 +171,12 @@ impl SmallDisk {
     }
 
     /// Words before those of a program that is to see it.
-    fn enter(&self) -> Vec<String> {
+    pub fn enter(&self) -> Vec<String> {
         let target = self.holder.id().to_string();
         words(&["nsenter", "--target", &target, "--user", "--mount", "--preserve-credentials"])
     }
 
-    fn ballast(&self) -> PathBuf {
+    pub fn ballast(&self) -> PathBuf {
         // A symbolic link would lead out of the namespace, and the ballast would fill the real disk.
         let path = self.path.canonicalize().expect("the mount point is there").join("ballast");
         let within = path.strip_prefix("/").expect("an absolute path");
@@ -184,7 +184,7 @@ impl SmallDisk {
     }
 
     /// Takes room until so much is left.
-    fn fill(&self, left_bytes: u64) {
+    pub fn fill(&self, left_bytes: u64) {
         let ballast = self.ballast();
         let mut file = fs::File::options().create(true).append(true).open(&ballast).expect("a file");
         loop {

@@ -368,6 +368,9 @@ impl Node {
                  peer_address = {peer_address:?}\n"
             ));
         }
+        if self.seat.host.is_some() {
+            text.insert_str(0, "insecure = true\n");
+        }
         fs::write(&self.config, text).expect("write a configuration");
     }
 

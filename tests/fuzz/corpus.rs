@@ -328,6 +328,7 @@ fn records() -> Vec<Vec<u8>> {
     ];
     records.extend(entries().iter().map(|entry| of_kind(4, local::framed(entry))));
     let applied = storage::Applied {
+        removed_nodes: vec![4],
         lineage: None,
         log_id: Some(log_id()),
         membership: Some(stored()),

@@ -90,6 +90,7 @@ fn the_files_of_the_local_cluster_are_valid_and_agree() {
 #[test]
 fn what_is_given_on_the_command_line_wins_over_the_file() {
     let args = StartArgs {
+        insecure: false,
         config: PathBuf::new(),
         data_dir: Some("elsewhere".into()),
         client_listen: Some("127.0.0.1:0".into()),

@@ -9,7 +9,7 @@ use super::archive::{archived, configure, section, segments};
 use super::*;
 
 /// A node with an archive and a backup, which have 1 of memory and 1 of money.
-async fn archiving() -> (Cluster, Shell, String, String) {
+pub(super) async fn archiving() -> (Cluster, Shell, String, String) {
     let mut cluster = Cluster::form(alone()).await;
     let shell = Shell::new(&cluster);
     let (folder, backup) = (file(&shell, "archive"), file(&shell, "main.backup"));
@@ -25,7 +25,7 @@ async fn archiving() -> (Cluster, Shell, String, String) {
     (cluster, shell, folder, backup)
 }
 
-fn restore(node: &Node, words: &str) -> String {
+pub(super) fn restore(node: &Node, words: &str) -> String {
     format!("backup restore {words} --config {}", text(&node.config))
 }
 
@@ -36,8 +36,8 @@ async fn a_drill_and_production_keep_their_own_histories() {
     let last = archived(&cluster).await;
 
     let production = renew(&mut cluster, &[2]);
-    let said = shell.run(&restore(&cluster.nodes[0], &backup)).await.stderr;
-    assert!(said.contains(&format!("to {last} (until")) && said.contains("--roll-forward"), "{said}");
+    let said = shell.run(&restore(&cluster.nodes[0], &format!("{backup} --no-roll-forward"))).await.stderr;
+    assert!(said.contains(&format!("to {last} (until")) && said.contains("--no-roll-forward"), "{said}");
     cluster.start_node(0);
     let drill = settled(&cluster).await;
     reserve(&drill, 10).await;
@@ -119,7 +119,7 @@ async fn a_recovery_leaves_out_archived_events_only_by_force() {
     cluster.nodes[0].kill();
     lagging.restore();
     let recover = format!("recover --yes --config {}", text(&cluster.nodes[0].config));
-    shell.failure(&recover, 1, &[&loss, "--roll-forward"]).await;
+    shell.failure(&recover, 1, &[&loss, "restore a backup"]).await;
     let forced = shell.run(&format!("{recover} --force")).await;
     assert!(forced.code == Some(0) && forced.stderr.contains(&loss), "{forced:?}");
 }
@@ -158,7 +158,7 @@ async fn a_condition_of_a_lost_history_fails() {
     let hold = shell.json("hold list").await["holds"][0]["hold_id"].take();
     let lost = shell.json(&format!("resize {hold} acme:memory_gb=2")).await["revision"].take();
     drop(renew(&mut cluster, &[2]));
-    let shell = restore_all(&mut cluster, &shell, &backup).await;
+    let shell = restore_all(&mut cluster, &shell, &format!("{backup} --no-roll-forward")).await;
     shell.failure(&format!("release {hold} --if-unchanged {lost}"), 4, &["lost history"]).await;
     let newer = shell.json("reserve acme:memory_gb=1 --commit --key vm").await["revision"].take();
     let inventory = crate::files::save(&shell, "inventory.yaml", format!("{{revision: {newer}, items: []}}"));
@@ -177,7 +177,7 @@ async fn a_restore_warns_that_a_drill_would_notify_the_channels_of_production() 
     for (id, sections) in [(2, ""), (3, channel)] {
         cluster.settings.sections = sections;
         drop(renew(&mut cluster, &[id]));
-        let restored = shell.run(&restore(&cluster.nodes[0], &backup)).await;
+        let restored = shell.run(&restore(&cluster.nodes[0], &format!("{backup} --no-roll-forward"))).await;
         assert_eq!((restored.code, restored.stderr.contains("remove [[channels]]")), (Some(0), id == 3));
     }
 }

@@ -2,11 +2,13 @@
 
 mod archive;
 mod create;
+mod full_volume;
 mod large;
 mod lineage;
 mod other_ledger;
 mod recover;
 mod restore;
+mod roll_forward;
 mod runbook;
 mod schedule;
 mod thin;
@@ -29,7 +31,7 @@ pub fn file(shell: &Shell, name: &str) -> String {
 }
 
 /// The paths of the files in a folder and below it, in order.
-fn files_in(folder: impl AsRef<Path>) -> Vec<String> {
+pub fn files_in(folder: impl AsRef<Path>) -> Vec<String> {
     let entries = std::fs::read_dir(folder).into_iter().flatten().flatten().map(|entry| entry.path());
     let mut files: Vec<_> = entries
         .flat_map(|path| if path.is_dir() { files_in(path) } else { vec![text(&path).to_owned()] })

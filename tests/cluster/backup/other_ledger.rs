@@ -52,7 +52,7 @@ async fn a_new_ledger_leaves_the_files_of_a_lost_one_alone_and_both_restore() {
     reserve(&second, 3).await;
     stores_all(&cluster.nodes[0]).await;
     let status = cluster.nodes[0].told().await;
-    for words in [format!("restore {lost_backup} --roll-forward"), format!("restore {archive} --lineage 0")] {
+    for words in [format!("restore {lost_backup} --config"), format!("restore {archive} --lineage 0")] {
         assert!(status.problem.contains(&words) && !status.archive_failing, "{status:?}");
     }
     cluster.nodes[0].stop("TERM").await;

@@ -11,7 +11,7 @@ use super::*;
 use crate::harness::{Port, Process};
 
 /// Restarts a node with a backup every second, of which two are kept.
-async fn schedule(node: &mut Node, lines: &str) {
+pub(super) async fn schedule(node: &mut Node, lines: &str) {
     node.stop("TERM").await;
     let config = fs::read_to_string(&node.config).expect("the configuration");
     let before = config.split("[backup]").next().unwrap_or_default();
@@ -173,7 +173,7 @@ async fn an_archive_in_a_bucket_verifies() {
 }
 
 /// Passes requests on to `target`, and notes whether each upload has a checksum: AWS demands one under Object Lock,
-/// and SeaweedFS does not.
+/// and SeaweedFS does not. Like some stores, it has no `DeleteObjects`.
 async fn note_checksums(listener: TcpListener, target: String, uploads: Arc<Mutex<Vec<bool>>>) {
     while let Ok((near, _)) = listener.accept().await {
         let (target, uploads) = (target.clone(), Arc::clone(&uploads));
@@ -183,6 +183,7 @@ async fn note_checksums(listener: TcpListener, target: String, uploads: Arc<Mute
             }
             let far = TcpStream::connect(target.clone());
             async move {
+                assert_ne!(request.uri().query(), Some("delete"));
                 let far = TokioIo::new(far.await.expect("the server listens"));
                 let (mut sender, connection) = hyper::client::conn::http1::handshake(far).await?;
                 tokio::spawn(connection);
@@ -210,7 +211,7 @@ async fn uploads_go_to_the_configured_endpoint_with_checksums_if_asked() {
     node.under = variables.split(' ').map(str::to_owned).collect();
     for (key, has_checksum) in [("", false), ("s3_checksum = true", true)] {
         schedule(node, &format!("destination = 's3://vault'\ns3_endpoint = 'http://{address}'\n{key}")).await;
-        backs_up(node, 2).await;
+        backs_up(node, 4).await;
         assert_eq!(uploads.lock().unwrap().last(), Some(&has_checksum));
         assert!(node.log().contains("AWS_ENDPOINT_URL_S3 is ignored"));
         node.start();

@@ -520,3 +520,19 @@ async fn a_compaction_that_fails_behind_the_back_of_all_is_an_error_for_who_look
     let flushed = state.flush().await.expect_err("nothing is built on it");
     assert!(flushed.problem.contains("failed") || flushed.problem.contains("is damaged"), "{flushed}");
 }
+
+#[tokio::test]
+async fn the_small_files_of_many_flushes_are_merged_and_nothing_is_lost() {
+    const FLUSHES: usize = 60;
+    let node = Node::new();
+    let state = node.open().state;
+    for number in 0..FLUSHES {
+        state.write(put(Space::Events, key(number), vec![7; 100])).unwrap();
+        state.flush().await.unwrap();
+    }
+    let tables = || names_in(&node.path(LIVE)).iter().filter(|name| name.ends_with(".sst")).count();
+    assert!(tables() > 50, "RocksDB has merged them itself: {}", tables());
+    state.merge_small_files().await.unwrap();
+    assert!(tables() < 16, "{}", tables());
+    assert!((0..FLUSHES).all(|number| state.get(Space::Events, &key(number)).unwrap().is_some()));
+}

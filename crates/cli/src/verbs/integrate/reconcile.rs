@@ -18,7 +18,7 @@ Read the revision first (quorate scope get SCOPE --output json), then list what 
       lines: [{scope: acme/ml, resource: memory_gb, amount: 16GB}]
 
 Holds made, changed or released after that revision are left alone, and so are those of other principals.
-Exit code 5: there is drift, and --apply was not given. 4: a repair was refused.";
+Exit code 5: there is drift, and --apply was not given. 4: a repair was refused or nothing was compared.";
 
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]

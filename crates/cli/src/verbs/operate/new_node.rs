@@ -146,15 +146,21 @@ impl NewNodeArgs {
             json!({"config": config, "node_id": node_id, "client_address": client_address, "peer_address": peer_address})
                 .to_string()
         } else {
-            format!(
+            let mut text = format!(
                 "written: node {node_id} in {}\n\
                  1. Copy that folder to its host, and run there, with an empty data directory: quorate start --config {}\n\
-                 2. To replace node {old_id}: {}\n   \
-                 To add it instead: quorate cluster add --node-id {node_id} --client-address {client_address} --peer-address {peer_address}",
+                 2. To replace node {old_id}: {}",
                 self.out.display(),
                 path.display(),
                 replace::command(old_id, member)
-            )
+            );
+            if self.host.is_some() {
+                text += &format!(
+                    "\n   To add it instead: quorate cluster add --node-id {node_id} --client-address {client_address} \
+                     --peer-address {peer_address}, and then: quorate cluster promote {node_id}"
+                );
+            }
+            text
         };
         Ok(output.line(&text)?)
     }

@@ -116,6 +116,18 @@ impl<'a> Course<'a> {
                 last.max(start)
             )));
         }
+        let unbroken = tip.history.listing.reach(start);
+        let wanted = match target {
+            Target::End => last,
+            Target::Revision(revision) => revision.min(last),
+            // Only the events tell whether the time lies before a gap.
+            Target::Time(_) => 0,
+        };
+        if let (true, Err(gap)) = (unbroken < wanted, tip.history.listing.find(unbroken + 1)) {
+            return Err(BackupError::Refused(format!(
+                "the archive has a gap: {gap}; to restore as far as possible, give --to-revision {unbroken}"
+            )));
+        }
         if last <= start {
             return target.check_not_before(backup).map(|()| None);
         }

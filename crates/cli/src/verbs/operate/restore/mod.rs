@@ -112,7 +112,11 @@ impl Restore<'_> {
                 {
                     Some(backups) => backups,
                     None if arguments.file.is_none() => {
-                        return Err(BackupError::Refused(format!("{} has no backup", self.source)).into());
+                        return Err(BackupError::Refused(format!(
+                            "{} has no backup; name a backup, or an archive",
+                            self.source
+                        ))
+                        .into());
                     }
                     None if arguments.events.is_some() || arguments.no_roll_forward => {
                         return misuse(
