@@ -1,17 +1,24 @@
 """The objects that the Helm chart renders. test_deploy.py installs and runs them."""
 
+import re
 import tomllib
+from base64 import b64decode
+from datetime import timedelta
 from pathlib import Path
 from typing import Any
 
 import pytest
 import yaml
+from cryptography import x509
 from guide import blocks
 from harness import ROOT
 from nodes import execute, isolated_env
 from test_deploy import CHART, GUIDE, IMAGE, WEBHOOK
 
 pytestmark = pytest.mark.gate
+
+DAY = timedelta(days=1)
+PATH_SECRET = "Secret/quorate-kube-path"
 
 
 def by_name(manifests: str) -> dict[str, Any]:
@@ -22,6 +29,10 @@ def render(home: Path, marker: str | None, *flags: str) -> dict[str, Any]:
     """With the webhook, and the values of a block of the guide."""
     command = ["helm", "template", "quorate", CHART, "-nquorate", IMAGE, WEBHOOK, "-f-", *flags]
     return by_name(execute(command, isolated_env(home), stdin=blocks(GUIDE, marker)[0] if marker else "").stdout)
+
+
+def path_secret(objects: dict[str, Any]) -> str:
+    return b64decode(objects[PATH_SECRET]["data"]["secret"]).decode()
 
 
 def selector(component: str = "") -> dict[str, dict[str, str]]:
@@ -76,9 +87,12 @@ def test_monitors_set_the_labels_that_the_rules_expect(tmp_path: Path) -> None:
 def test_wider_permissions_are_opt_in_and_match_the_plain_manifests(tmp_path: Path) -> None:
     def powers(objects: dict[str, Any]) -> dict[str, list[Any]]:
         found: dict[str, list[Any]] = {}
+        prefix = f"/{path_secret(objects)}" if PATH_SECRET in objects else ""
         for it in objects.values():
             for webhook in it.get("webhooks", []):
                 del webhook["clientConfig"]["caBundle"]
+                service = webhook["clientConfig"]["service"]
+                service["path"] = service["path"].removeprefix(prefix)
             for power in it.get("rules", []) + it.get("webhooks", []) + it.get("subjects", []):
                 found.setdefault(it["kind"], []).append(power)
         return found
@@ -102,7 +116,7 @@ def test_wider_permissions_are_opt_in_and_match_the_plain_manifests(tmp_path: Pa
 
 def test_gpu_types_extend_the_configuration_and_restart_the_webhook(tmp_path: Path) -> None:
     own = '--set=webhook.config=[gpu_types.a100]\npool = "a"'
-    tokens = f"--set=auth.existingSecret=tokens,auth.adminTokenHash={'a' * 64}"
+    tokens = f"--set=auth.existingSecret=tokens,auth.adminTokenHash={'a' * 64},webhook.pathSecret={'b' * 32}"
     renders = [render(tmp_path, marker, own, tokens) for marker in (None, "pod-queue")]
     plain, extended = (it["ConfigMap/quorate-kube"]["data"]["kube.toml"] for it in renders)
     assert own == f"--set=webhook.config={plain}"
@@ -112,6 +126,35 @@ def test_gpu_types_extend_the_configuration_and_restart_the_webhook(tmp_path: Pa
     assert before["metadata"]["annotations"] != after["metadata"]["annotations"]
     flags = ["--ready-timeout=1h", "--queue-pods=quorate"]
     assert after["spec"]["containers"][0]["args"] == before["spec"]["containers"][0]["args"] + flags
+
+
+def test_every_webhook_has_the_secret_in_its_path_unless_there_is_a_client_ca(tmp_path: Path) -> None:
+    def protection(*flags: str) -> tuple[str, list[str]]:
+        objects = render(tmp_path, "pod-queue", "--set=webhook.queueJobs=true", *flags)
+        prefix = f"/{path_secret(objects)}" if PATH_SECRET in objects else ""
+        paths = {hook["clientConfig"]["service"]["path"] for it in objects.values() for hook in it.get("webhooks", [])}
+        assert paths == {f"{prefix}/{path}" for path in ("validate", "mutate", "place", "warn")}
+        pod = objects["Deployment/quorate-kube"]["spec"]["template"]["spec"]
+        assert ({"secretName": "quorate-kube-path"} in [it.get("secret") for it in pod["volumes"]]) == bool(prefix)
+        return prefix, re.findall(r"--webhook-(secret-file|client-ca)=", " ".join(pod["containers"][0]["args"]))
+
+    generated, flags = protection()
+    assert re.fullmatch("/[0-9a-f]{48}", generated)
+    assert flags == ["secret-file"]
+    assert protection()[0] != generated
+    assert protection(f"--set=webhook.pathSecret={'a' * 32}") == (f"/{'a' * 32}", ["secret-file"])
+    assert protection("--set=webhook.clientCa=PEM") == ("", ["client-ca"])
+
+
+@pytest.mark.parametrize(("days", "generated", "managed"), [(0, 3650, 365), (30, 30, 30)])
+def test_the_lifetime_of_certificates(tmp_path: Path, days: int, generated: int, managed: int) -> None:
+    flags = [f"--set=tls.days={days}"] if days else []
+    objects = render(tmp_path, None, *flags)
+    for name, key in [("quorate-kube", "tls.crt"), *(("quorate-tls", f"node{n}.pem") for n in (1, 2, 3))]:
+        certificate = x509.load_pem_x509_certificate(b64decode(objects[f"Secret/{name}"]["data"][key]))
+        assert round((certificate.not_valid_after_utc - certificate.not_valid_before_utc) / DAY) == generated
+    requests = [it for it in render(tmp_path, "cert-manager", *flags).values() if it["kind"] == "Certificate"]
+    assert {it["spec"]["duration"] for it in requests} == {f"{managed * 24}h0m0s"}
 
 
 def test_only_a_release_with_a_webhook_requires_its_token(tmp_path: Path) -> None:
@@ -146,9 +189,9 @@ def test_a_parent_chart_switches_the_subchart_and_includes_it_twice(tmp_path: Pa
     assert set(one) == {name for name in both if "/second" in name}
 
 
-def test_a_restore_rolls_forward_unless_it_gets_other_flags(tmp_path: Path) -> None:
-    for flags, expected in [([], "--roll-forward"), (["--set=restoreArgs={--events=/a}"], "--events=/a")]:
+def test_a_restore_gets_only_the_given_flags(tmp_path: Path) -> None:
+    for flags, expected in [([], []), (["--set=restoreArgs={--no-roll-forward}"], ["--no-roll-forward"])]:
         [nodes] = [it for it in render(tmp_path, "restore", *flags).values() if it["kind"] == "StatefulSet"]
         [restore] = nodes["spec"]["template"]["spec"]["initContainers"]
-        assert restore["args"][1:] == ["/restore/main.backup", expected]
+        assert restore["args"][1:] == ["/restore/main.backup", *expected]
         assert 'restore "$@"' in restore["command"][-1]

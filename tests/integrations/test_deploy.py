@@ -5,6 +5,7 @@ import re
 import shutil
 import socket
 import ssl
+import subprocess
 import tomllib
 from collections.abc import Iterator
 from contextlib import ExitStack
@@ -27,6 +28,7 @@ CHART = ROOT / "deploy/helm/quorate"
 IMAGE = "--set=image.repository=quorate"
 WEBHOOK = "--set=webhook.enabled=true,webhook.cluster=eu"
 SERVICE = "quorate.ledger.svc"
+REGISTRATION = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/quorate-kube.ledger"
 
 
 class Release:
@@ -212,6 +214,7 @@ def test_the_chart_accepts_staff_and_service_accounts(release: Release, network:
         ("webhook.gpuTypes.h100.count=8", "/webhook/gpuTypes/h100/count"),
         ("webhook.gpuTypes.h100.pool=a,webhook.config=[gpu_types.h100]", "already been defined"),
         ("webhook.fail=never", "/webhook/fail"),
+        ("webhook.pathSecret=short", "/webhook/pathSecret"),
     ],
 )
 def test_bad_values_are_explained(tmp_path: Path, setting: str, message: str) -> None:
@@ -237,15 +240,37 @@ def test_the_values_of_the_guide_install_and_make_restricted_pods(release: Relea
         release.server.kubectl("label", "namespace", "ledger", "pod-security.kubernetes.io/enforce-")
 
 
-def test_with_existing_secrets_nothing_is_generated(release: Release) -> None:
+@pytest.mark.parametrize(("guard", "rendered"), [("clientCa=PEM", 0), (f"pathSecret={'a' * 32}", 1)])
+def test_with_existing_secrets_nothing_is_generated(release: Release, guard: str, rendered: int) -> None:
     secrets = (
         f"--set=tls.existingSecret=a,webhook.existingSecret=b,auth.existingSecret=c,auth.adminTokenHash={'a' * 64}"
     )
     arguments = [CHART, IMAGE, WEBHOOK, secrets, f"--set-file=webhook.ca={release.server.authority.path}"]
+    arguments.append(f"--set=webhook.{guard}")
     first, second = (execute(["helm", "template", *arguments], release.env).stdout for _ in range(2))
     assert first == second
-    assert "kind: Secret" not in first
+    assert first.count("kind: Secret") == rendered
     release.helm("install", *arguments, "--create-namespace")
+
+
+def test_the_released_chart_gains_a_path_secret_that_later_upgrades_keep(release: Release) -> None:
+    def upgrade(*flags: str) -> tuple[str, Any]:
+        release.helm("upgrade", CHART, *flags)
+        secret = release.kubelet.secret("quorate-kube-path")["secret"]
+        webhooks = release.server.call("GET", REGISTRATION).json()["webhooks"]
+        assert [it["clientConfig"]["service"]["path"] for it in webhooks] == [f"/{secret}/validate", f"/{secret}/warn"]
+        return secret, release.kubelet.get("deployments/quorate-kube", "apis/apps/v1")["spec"]["template"]
+
+    commit, released = (ROOT / "tests/compat/baseline/commit").read_text().strip(), release.directory / "released"
+    archive = subprocess.check_output(["git", "-C", ROOT, "archive", commit, "deploy"])
+    released.mkdir()
+    subprocess.run(["tar", "-xC", released], input=archive, check=True)
+    release.helm("install", released / CHART.relative_to(ROOT), IMAGE, WEBHOOK, "--create-namespace")
+    generated, pod = upgrade("--reuse-values")
+    assert upgrade("--reuse-values") == upgrade("--reset-values", IMAGE, WEBHOOK) == (generated, pod)
+    chosen, restarted = upgrade("--reuse-values", f"--set=webhook.pathSecret={'a' * 32}")
+    assert chosen == "a" * 32
+    assert restarted["metadata"]["annotations"] != pod["metadata"]["annotations"]
 
 
 def test_an_upgrade_renews_certificates_and_replaces_a_token_and_a_node_without_restarts(release: Release) -> None:
@@ -393,15 +418,14 @@ def test_the_webhook_enforces_a_quota_and_never_blocks_its_own_namespace(release
     release.guide("connect")
     eventually(webhook.probe, "readiness", release.ca)
 
-    path = "/apis/admissionregistration.k8s.io/v1/validatingwebhookconfigurations/quorate-kube.ledger"
-    registration = server.call("GET", path).json()
+    registration = server.call("GET", REGISTRATION).json()
     client = registration["webhooks"][0]["clientConfig"]
     service = client.pop("service")
     (port,) = release.kubelet.get(f"services/{service['name']}")["spec"]["ports"]
     assert port["port"] == service["port"]
     assert release.certificate(webhook, f"{service['name']}.{service['namespace']}.svc")
     client["url"] = f"https://{webhook.address(port['targetPort'])}{service['path']}"
-    server.call("PUT", path, registration)
+    server.call("PUT", REGISTRATION, registration)
     try:
         eventually(create_pod, server, "training")
         eventually(create_pod, server, "training", "?dryRun=All", "acme has no room for 3 vcpus")

@@ -95,6 +95,11 @@ spec:
             - --listen={{ .Values.listenHost }}:8443
             - --webhook-cert=/etc/quorate/tls/tls.crt
             - --webhook-key=/etc/quorate/tls/tls.key
+            {{- if $webhook.clientCa }}
+            - --webhook-client-ca=/etc/quorate/config/client-ca.pem
+            {{- else }}
+            - --webhook-secret-file=/etc/quorate/path/secret
+            {{- end }}
             - --config=/etc/quorate/config/kube.toml
             - --fail={{ $webhook.fail }}
             - --admission-ttl={{ $webhook.admissionTtl }}
@@ -113,11 +118,6 @@ spec:
             {{- end }}
             {{- if $webhook.queuePods }}
             - --queue-pods={{ .Release.Namespace }}
-            {{- end }}
-            {{- if $webhook.clientCa }}
-            - --webhook-client-ca=/etc/quorate/config/client-ca.pem
-            {{- else }}
-            - --webhook-secret-file=/etc/quorate/path/secret
             {{- end }}
           ports:
             - {name: https, containerPort: 8443}
