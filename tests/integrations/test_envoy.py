@@ -420,6 +420,30 @@ def test_a_closed_cluster_confines_envoy_to_its_grant(tmp_path: Path) -> None:
         assert envoy.ask("acme") == 503
 
 
+def test_with_its_tls_defaults_envoy_serves_and_trusts_a_generated_certificate(tmp_path: Path) -> None:
+    def secure(envoy: Envoy) -> None:
+        _, metadata, tls = blocks(GUIDE, "closed")
+        token = nodes.env["QUORATE_TOKEN"]
+        envoy.filter["rate_limit_service"]["grpc_service"] |= yaml.safe_load(metadata.replace("TOKEN", token))
+        envoy.cluster |= yaml.safe_load(tls.replace("prod", str(tmp_path / "prod")))
+        envoy.cluster["transport_socket"]["typed_config"]["common_tls_context"].pop("tls_params", None)
+        own = tmp_path / "prod/node1/node"
+        pair = {"certificate_chain": {"filename": f"{own}.pem"}, "private_key": {"filename": f"{own}.key"}}
+        kind = "type.googleapis.com/envoy.extensions.transport_sockets.tls.v3.DownstreamTlsContext"
+        envoy.config["static_resources"]["listeners"][0]["filter_chains"][0]["transport_socket"] = {
+            "name": "envoy.transport_sockets.tls",
+            "typed_config": {"@type": kind, "common_tls_context": {"tls_certificates": [pair]}},
+        }
+
+    with ExitStack() as stack:
+        nodes = closed_node(tmp_path, RULES, stack)
+        budget(nodes, "api", "9")
+        budget(nodes, "api/acme", "9")
+        url, ca = f"https://{stack.enter_context(start_envoy(nodes, secure)).address}/", nodes.env["QUORATE_CA_CERT"]
+        assert requests.get(url, headers={"x-tenant": "acme"}, verify=ca, timeout=PATIENCE).status_code == 200
+        assert used(nodes, "api/acme") == 1
+
+
 def test_a_failover_admits_no_more_than_the_budget(tmp_path: Path) -> None:
     clients, limit = 8, 600
     answers: list[int | str] = []
