@@ -186,6 +186,17 @@ def test_only_the_holds_of_the_caller_and_of_named_principals_are_repaired(acme:
     assert "is no principal" in refusal(acme, inventory(acme) | {"principals": ["user:ada"]}, 2)
 
 
+def test_other_principals_holds_are_an_error_only_if_the_inventory_has_items(acme: Nodes) -> None:
+    acme.env["QUORATE_TOKEN"] = acme.json("auth", "init")["token"]
+    allocate(acme, pod=2)
+    acme.env["QUORATE_TOKEN"] = acme.json("auth", "key", "create", "vms", "--role", "admin", "--scope", "acme")["token"]
+    for items, code, words in ({}, 0, "no drift"), ({"pod": 2}, 4, "nothing was compared"):
+        taken = json.dumps(inventory(acme, **items))
+        for flags in [], ["--apply"]:
+            assert words in acme.run("reconcile", "acme/ml", "-f", "-", *flags, stdin=taken, code=code).stdout
+    assert holds(acme) == {"pod": 2}
+
+
 def test_a_tenant_reconciles_the_keys_of_named_principals_in_its_subtree_alone(acme: Nodes) -> None:
     admin = acme.env["QUORATE_TOKEN"] = acme.json("auth", "init")["token"]
     tenant = acme.json("auth", "key", "create", "ml", "--role", "admin", "--scope", "acme/ml")["token"]
