@@ -1,4 +1,6 @@
+import socket
 import traceback
+from concurrent.futures import ThreadPoolExecutor
 
 import pytest
 
@@ -27,6 +29,29 @@ def test_no_token_is_shown(cluster, token, error):
     with Client(cluster.urls, ca=cluster.options["ca"], token=token) as client, pytest.raises(error) as raised:
         client.usage("acme", "vcpus")
     assert "secret" not in repr((client, vars(client), vars(raised.value), traceback.format_exception(raised.value)))
+
+
+# 0.0.0.0 is no loopback address, but a connection to it arrives at one.
+@pytest.mark.parametrize(
+    ("host", "option", "is_tls"),
+    [
+        ("0.0.0.0", "token", True),
+        ("0.0.0.0", "token_file", True),
+        ("0.0.0.0", None, False),
+        ("http://0.0.0.0", "token", False),
+        ("127.0.0.1", "token", False),
+        ("localhost", "token", False),
+    ],
+)
+def test_a_token_needs_tls_beyond_loopback_unless_the_endpoint_says_http(tmp_path, host, option, is_tls):
+    (tmp_path / "token").write_text("qrt_secret")
+    options = {option: {"token": "qrt_secret", "token_file": tmp_path / "token"}[option]} if option else {}
+    with ThreadPoolExecutor(1) as pool, socket.create_server(("127.0.0.1", 0)) as listener:
+        listener.settimeout(30)
+        with Client(f"{host}:{listener.getsockname()[1]}", timeout=30, **options) as client:
+            pool.submit(client.usage, "acme", "vcpus")
+            with listener.accept()[0] as connection:
+                assert connection.recv(2, socket.MSG_WAITALL) == (b"\x16\x03" if is_tls else b"PR")
 
 
 def test_an_untrusted_certificate_does_not_fail_open(cluster):
