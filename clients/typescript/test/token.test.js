@@ -1,5 +1,7 @@
 import assert from "node:assert/strict";
+import { once } from "node:events";
 import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { test } from "node:test";
@@ -54,4 +56,30 @@ test("an unusable token file is refused at once", (t) => {
   assert.throws(() => new Client({ endpoints, tokenFile }), /empty/);
   assert.throws(() => new Client({ endpoints, tokenFile, token: "other" }), /not both/);
   assert.throws(() => new Client({ endpoints, tokenFile: `${tokenFile}-missing` }), /ENOENT/);
+});
+
+test("a token needs TLS beyond loopback, unless the endpoint says http://", async (t) => {
+  const [token, tokenFile] = ["secret", fileWith(t, "secret")];
+  const [TLS, PLAINTEXT] = [0x16, "P".charCodeAt(0)];
+  // 0.0.0.0 is no loopback address, but a connection to it arrives at one.
+  for (const [host, options, firstByte] of [
+    ["0.0.0.0", { token }, TLS],
+    ["0.0.0.0", { token: () => token }, TLS],
+    ["0.0.0.0", { tokenFile }, TLS],
+    ["0.0.0.0", {}, PLAINTEXT],
+    ["http://0.0.0.0", { token }, PLAINTEXT],
+    ["127.0.0.1", { token }, PLAINTEXT],
+    ["localhost", { token }, PLAINTEXT],
+  ]) {
+    const listener = createServer().listen(0, "127.0.0.1");
+    await once(listener, "listening");
+    const client = new Client({ endpoints: [`${host}:${listener.address().port}`], ...options });
+    client.query.getQuota({}).catch(() => {});
+    const [socket] = await once(listener, "connection");
+    const [bytes] = await once(socket, "data");
+    socket.destroy();
+    await client[Symbol.asyncDispose]();
+    listener.close();
+    assert.equal(bytes[0], firstByte, `${host} with ${Object.keys(options)}`);
+  }
 });
