@@ -33,7 +33,8 @@ PAGES = {
     "GET /swagger-ui/{file}": "The scripts and styles of Swagger UI.",
 }
 WEBHOOK = {
-    "POST /validate": "The validating admission webhook of [`quorate kube`](../integrations/kubernetes.md).",
+    "POST /validate": "The validating admission webhook of [`quorate kube`](../integrations/kubernetes.md). With "
+    "`--webhook-secret-file`, this path and the next three begin with `/SECRET`.",
     "POST /mutate": "Its mutating webhook, for queued Jobs and pods.",
     "POST /place": "Its mutating webhook that pins a plain pod to a GPU type.",
     "POST /warn": "Its webhook that warns of devices that no quota counts.",

@@ -73,8 +73,17 @@ pub struct StartArgs {
     pub http_listen: Option<String>,
 
     /// Serve beyond loopback without TLS or authentication, instead of `insecure`
-    #[arg(long, env = "QUORATE_INSECURE", value_parser = clap::builder::BoolishValueParser::new())]
+    #[arg(long, env = "QUORATE_INSECURE", value_parser = parse_switch)]
     pub insecure: bool,
+}
+
+/// The value of a variable that turns something on. An empty one counts as unset.
+pub fn parse_switch(text: &str) -> Result<bool, &'static str> {
+    match text {
+        "1" | "true" => Ok(true),
+        "0" | "false" | "" => Ok(false),
+        _ => Err("write 1 or 0"),
+    }
 }
 
 /// Everything a node is told before it starts. From [`load`] it is valid.

@@ -625,6 +625,17 @@ impl Node {
         self.context.replica.access_generation()
     }
 
+    /// Fails on a node that knows of its own removal, since its view of the cluster no longer changes.
+    pub fn check_member(&self) -> Result<(), Error> {
+        let id = self.context.id;
+        if self.context.replica.shared_version().removed_nodes.contains(id) {
+            return Err(Error::unavailable(format!(
+                "node {id} was removed from the cluster; stop it, and ask a member"
+            )));
+        }
+        Ok(())
+    }
+
     /// Fails while this node is stalled and others are not.
     pub fn check_progress(&self) -> Result<(), Error> {
         self.context.local_stall().map_or(Ok(()), |stall| Err(Error::stalled(&stall)))

@@ -55,6 +55,9 @@ async fn a_target_before_every_backup_is_reached_from_the_first_event() {
         .iter()
         .filter(|name| name.ends_with(".backup"))
         .for_each(|name| fs::remove_file(name).unwrap());
+    shell
+        .failure(&restore(&cluster.nodes[0], &format!("{backup} --to-time 2001-01-01")), 1, &["first event"])
+        .await;
     for (id, words) in [(3, backup.clone()), (4, format!("{backup} --events {export}"))] {
         drop(renew(&mut cluster, &[id]));
         let restored = restore_all(&mut cluster, &shell, &format!("{words} --to-revision {target}")).await;
@@ -107,4 +110,24 @@ async fn a_destination_is_listed_and_its_newest_intact_backup_is_restored() {
     drop(renew(&mut cluster, &[3]));
     shell.failure(&restore(&cluster.nodes[0], &folder), 1, &["drill", "backup list"]).await;
     shell.answer(&restore(&cluster.nodes[0], &format!("{folder} --lineage {lineage}"))).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn the_printed_command_refuses_another_backup_of_the_same_name() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    furnish(&shell).await;
+    let [older, own, newer] = ["older", "own", "newer"].map(|name| file(&shell, name));
+    for name in [&older, &own, &newer] {
+        reserve(&shell, 1).await;
+        shell.answer(&format!("backup create -o {name}")).await;
+    }
+    drop(renew(&mut cluster, &[2, 3]));
+    let printed = shell.json(&restore(&cluster.nodes[0], &own)).await["command"].take();
+    let command =
+        printed.as_str().unwrap()["quorate ".len()..].replace("NODE.toml", text(&cluster.nodes[1].config));
+    for other in [&older, &newer] {
+        shell.failure(&command.replace(&own, other), 1, &["the very file"]).await;
+    }
+    shell.answer(&command).await;
 }

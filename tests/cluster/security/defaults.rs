@@ -11,7 +11,7 @@ use tower::ServiceExt as _;
 
 use super::provisioned::{Provisioned, edit};
 use super::*;
-use crate::backup::file;
+use crate::backup::{file, files_in};
 use crate::command_line::Shell;
 use crate::harness::{Node, run_under};
 
@@ -80,6 +80,10 @@ async fn a_secured_ledger_needs_no_first_token_and_a_trusted_proxy_stands_in_for
     });
     site.start().await;
     assert_eq!(site.json("auth whoami").await["principal"], "admin");
+
+    site.answer("auth grant anonymous admin /").await;
+    site.cluster.nodes[0].stop("TERM").await;
+    assert!(site.cluster.nodes[0].fails().await.stderr.contains("makes anybody an administrator"));
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -99,6 +103,21 @@ async fn an_unsecured_ledger_runs_beyond_loopback_only_with_the_opt_out() {
     edit(&node.config, |text| format!("insecure = true\n{text}"));
     site.start().await;
     site.answer("scope create acme").await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_revocation_is_flushed_without_waiting_for_more_events() {
+    let mut site = Provisioned::write(1).await;
+    edit(&site.cluster.nodes[0].config, |text| text + "[raft]\ncheckpoint_interval_ms = 10\n");
+    site.start().await;
+    site.init().await;
+    site.answer("auth key create leaked --role admin --scope /").await;
+    let state = site.cluster.nodes[0].data_dir.join("state");
+    let newest_table = || files_in(&state).into_iter().rfind(|name| name.ends_with(".sst"));
+    eventually("the key is flushed", async || newest_table()).await;
+    let before = newest_table();
+    site.answer("auth key revoke leaked").await;
+    eventually("the revocation is flushed", async || (newest_table() > before).then_some(())).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

@@ -60,9 +60,9 @@ async fn two_commands_replace_a_lost_node_on_its_address_while_clients_are_serve
     let endpoints = format!("{},{}", new.client_address(), site.cluster.nodes[0].client_address());
     site.answer(&format!("scope create acme --endpoints {endpoints}")).await;
 
-    for _ in 0..2 {
-        site.answer(&format!("cluster replace 3 --node-id 4 --endpoints {endpoints}")).await;
-    }
+    site.answer(&format!("cluster replace 3 --node-id 4 --endpoints {endpoints}")).await;
+    site.failure("cluster replace 33 --node-id 5 --client-address a:1 --peer-address a:2", "no member").await;
+    site.failure("cluster add --node-id 3 --client-address a:1 --peer-address a:2", "was removed").await;
     health_becomes(&site, 0, "3 of 3").await;
     assert_eq!(members(&site).await, [(1, true), (2, true), (4, true)]);
 
@@ -78,6 +78,7 @@ async fn a_replaced_node_that_still_runs_is_refused_by_its_peers() {
     let new = site.cluster.node(4);
     let (client, peer) = (new.client_address(), new.member().peer_address);
     let _new = start_new(&site, new, &format!(" --host {client}")).await;
+    site.answer("cluster transfer 1").await;
     // It now has open connections to the others.
     let old = site.client(2, &site.credentials(&site.token));
     old.status(false, false).await.unwrap();
@@ -96,4 +97,10 @@ async fn a_replaced_node_that_still_runs_is_refused_by_its_peers() {
         .await;
     }
     health_becomes(&site, 0, "3 of 3").await;
+
+    // A leader knows of its own removal, and so sends clients on to the members.
+    site.answer("cluster transfer 1").await;
+    site.answer("cluster remove 1").await;
+    let alone = format!("cluster status --timeout 1s --endpoints {}", site.cluster.nodes[0].client_address());
+    site.failure(&alone, "node 1 was removed").await;
 }

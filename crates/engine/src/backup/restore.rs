@@ -76,6 +76,9 @@ pub async fn restore(
             Some(forward) => forward.run(&*stores.state, &backup, keys)?,
             None => Reached::of(&backup),
         };
+        if backup.bytes == 0 && reached.revision == 0 {
+            return Err(BackupError::Refused("the target is before the ledger's first event".to_owned()));
+        }
         let Reached { revision, time, position: after, epoch, root, .. } = reached;
         let (cause, mut history) = (v1::EpochCause::Restore, root.0.to_vec());
         // Members that lack different events must refuse each other.

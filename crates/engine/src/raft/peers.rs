@@ -303,7 +303,7 @@ impl Interceptor for Recognize {
                     said(FROM)
                 )));
             }
-            Some(Origin { node_id: Some(id), .. }) if self.version.removed_nodes.contains(*id) => {
+            Some(Origin { node_id: Some(id), .. }) if self.version.removed_nodes.refuses(*id) => {
                 return Err(Status::unavailable(format!(
                     "node {id} was removed from the cluster, so its certificate is refused; stop that node"
                 )));

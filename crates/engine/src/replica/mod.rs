@@ -51,6 +51,7 @@ mod write_behind;
 use std::io;
 use std::sync::atomic::{AtomicBool, AtomicU64, Ordering};
 use std::sync::{Arc, Mutex, MutexGuard, OnceLock, RwLock, RwLockReadGuard, RwLockWriteGuard};
+use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::long_work::wait_aside;
@@ -160,7 +161,7 @@ impl Replica {
         };
         replica.adopt_version(version)?;
         replica.publish_epochs(&replica.current());
-        replica.version.removed_nodes.publish(&replica.current());
+        replica.version.removed_nodes.publish(&replica.current(), Duration::ZERO);
         replica.publish_access(&replica.current_mut(), true);
         Ok(Arc::new(replica))
     }
@@ -329,7 +330,7 @@ impl Replica {
         let (mut started, mut fresh) = (None, None);
         if let EntryBody::Membership(membership) = body {
             current.change_membership(membership);
-            self.version.removed_nodes.publish(&current);
+            self.version.removed_nodes.publish(&current, removed_nodes::GRACE);
         }
         if let Some((reader, payload)) = reader.zip(payload.as_deref()) {
             let mut stamp = reader.part().stamp;
@@ -406,7 +407,7 @@ impl Replica {
         let recovered = recover(&*self.store)?;
         self.adopt_version(recovered.state.version())?;
         self.publish_epochs(&recovered);
-        self.version.removed_nodes.publish(&recovered);
+        self.version.removed_nodes.publish(&recovered, Duration::ZERO);
         let progress = progress_of(&recovered);
         let mut current = self.current_mut();
         *current = recovered;

@@ -96,6 +96,11 @@ impl MemberChanges {
         if self.context.member(id).is_some() {
             return Err(Error::refused(format!("node {id} is a member already")));
         }
+        if self.context.replica.shared_version().removed_nodes.contains(id) {
+            return Err(Error::refused(format!(
+                "node {id} was removed; give the new node an id that was never used"
+            )));
+        }
         check_addresses(&self.context, id, &member, "member.")?;
         let node = self.status.of(id, &member, false).await;
         if node.role() == v1::Role::Unreachable {

@@ -4,6 +4,9 @@
 //! The Raft log is the write-ahead log of the state, so a flush only shortens the replay at a restart. Each flush makes
 //! files, so it follows the number of events and not the time. RocksDB also flushes a full memtable, and Raft flushes
 //! before it purges the log.
+//!
+//! A change of who may call is flushed at the next tick. After a crash, the newest entry is replayed only once there is
+//! a leader, and until then a revoked key must not work again.
 
 use std::time::Duration;
 
@@ -23,6 +26,8 @@ struct Done {
     /// A busy node writes further checkpoints between two ticks.
     checkpoints: u64,
     flushed: Revision,
+    /// The access generation and the number of removed nodes at the last flush.
+    flushed_access: (u64, usize),
 }
 
 /// Goes on until the store fails.
@@ -61,17 +66,17 @@ async fn checkpoint(
     done: &mut Done,
     settings: &RaftSettings,
 ) -> Result<(), RecoveryError> {
+    let access = (applied.access_generation(), applied.shared_version().removed_nodes.count());
     applied.checkpoint_in_steps().await?;
-    let written = applied.checkpoints();
-    if std::mem::replace(&mut done.checkpoints, written) == written {
-        return Ok(());
-    }
-    let revision = applied.checkpointed()?;
-    if revision >= done.flushed.saturating_add(settings.flush_after_events) {
+    let (written, revision) = (applied.checkpoints(), applied.checkpointed()?);
+    let has_new_rows = std::mem::replace(&mut done.checkpoints, written) < written;
+    let has_long_replay =
+        has_new_rows && revision >= done.flushed.saturating_add(settings.flush_after_events);
+    if has_long_replay || access != done.flushed_access {
         applied.store().flush().await?;
-        done.flushed = revision;
+        (done.flushed, done.flushed_access) = (revision, access);
     }
-    if applied.keyframe(settings.keyframe_after_events).await? {
+    if has_new_rows && applied.keyframe(settings.keyframe_after_events).await? {
         applied.drop_keyframes().await?;
     }
     Ok(())

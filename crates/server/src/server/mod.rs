@@ -52,6 +52,7 @@ use tonic::codec::CompressionEncoding;
 use tonic::service::Routes;
 use tonic_health::pb::health_server::HealthServer;
 
+use self::exposure::LedgerAccess;
 use self::health::Health;
 use self::listen::Places;
 use self::security::Protection;
@@ -143,7 +144,10 @@ pub fn run<'a>(
 
 async fn serve(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> Result<(), ServerError> {
     // Only the data can tell whether an existing ledger has authentication, so that is checked again below.
-    exposure::check(&config, parts.store.has_data())?;
+    exposure::check(
+        &config,
+        if parts.store.has_data() { LedgerAccess::Secured } else { LedgerAccess::Unsecured },
+    )?;
     let protection = Protection::load(&config).map_err(ServerError::Security)?;
     let channels = Channels::open(&config.channels).map_err(ServerError::Channel)?;
     let peer_net = protection.peer_net(Arc::clone(&parts.net));
@@ -181,7 +185,7 @@ async fn serve(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> 
     };
     let signer = NoteSigner::new(signed_note::signer_name(&config.cluster, config.node_id), &secret);
     let applied = Replica::open(state)?;
-    exposure::check(&config, applied.read().has_auth())?;
+    exposure::check(&config, LedgerAccess::of(&applied.read()))?;
     #[cfg(feature = "planted-bugs")]
     drop(applied.local_clock.set(Arc::clone(&parts.clock)));
     let log = Log::open(if web.is_some() { metrics.time_syncs(log) } else { log })?;

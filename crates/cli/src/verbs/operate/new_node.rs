@@ -155,10 +155,7 @@ impl NewNodeArgs {
                 replace::command(old_id, member)
             );
             if self.host.is_some() {
-                text += &format!(
-                    "\n   To add it instead: quorate cluster add --node-id {node_id} --client-address {client_address} \
-                     --peer-address {peer_address}, and then: quorate cluster promote {node_id}"
-                );
+                text += &format!("\n   To add it instead: {}", replace::join_commands(member));
             }
             text
         };

@@ -1,4 +1,4 @@
-//! `cluster replace`: swaps a new node in for a member. Each step is skipped if it is done, so it can be repeated.
+//! `cluster replace`: swaps a new node in for a member.
 
 use std::time::Duration;
 
@@ -15,7 +15,7 @@ const POLL_INTERVAL: Duration = Duration::from_millis(200);
 #[derive(Debug, Args)]
 #[command(after_help = "\
 Write the new node's files with `quorate cluster new-node`, and start it first.
-If this is interrupted, run it again with both addresses.")]
+If this is interrupted, run it again: it continues, or names the step that is left.")]
 pub struct ReplaceArgs {
     /// The id of the member that goes
     #[arg(value_name = "NODE")]
@@ -44,60 +44,61 @@ async fn statuses(client: &Client) -> Result<Vec<v1::NodeStatus>, Failure> {
 impl ReplaceArgs {
     pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         let (client, Self { old_id, node_id, .. }) = (&context.client, &self);
+        let nodes = statuses(client).await?;
+        let new = find(&nodes, *node_id);
+        // A mistaken id must neither add a voter nor remove one, so only a learner shows an interrupted run.
+        let Some(old) = find(&nodes, *old_id) else {
+            let is_learner = new.is_some_and(|new| !new.voter);
+            let advice = is_learner
+                .then(|| format!("; to give node {node_id} a vote, run: quorate cluster promote {node_id}"));
+            return Err(Failure::Usage(format!("node {old_id} is no member{}", advice.unwrap_or_default())));
+        };
         if old_id == node_id {
             return Err(Failure::Usage(
                 "the new node needs an id that this cluster has never used".to_owned(),
             ));
         }
-        let nodes = statuses(client).await?;
-        let mut old = find(&nodes, *old_id);
-        match find(&nodes, *node_id) {
-            None => {
-                let new = self.new_member(old)?;
-                // No two members share an address. Otherwise the old one stays until the new one has caught up.
-                if let Some(holder) =
-                    old.take_if(|old| old.member.as_ref().is_some_and(|old| shares_address(old, &new)))
-                {
-                    self.check_stopped(holder)?;
-                    client.remove_node(*old_id).await?;
-                    context.output.note(&format!(
-                        "removed node {old_id}; if the next step fails, continue with: {}",
-                        command(*old_id, &new)
-                    ));
-                }
-                client.add_node(new).await?;
+        if new.is_some_and(|new| new.voter) {
+            return Err(Failure::Usage(format!(
+                "node {node_id} is a voter already; to remove node {old_id}, run: quorate cluster remove {old_id}"
+            )));
+        }
+        let (old_member, mut is_removed) = (old.member.clone().unwrap_or_default(), false);
+        if new.is_none() {
+            let new = self.new_member(&old_member);
+            // No two members share an address. Otherwise the old one stays until the new one has caught up.
+            if shares_address(&old_member, &new) {
+                self.check_stopped(old)?;
+                client.remove_node(*old_id).await?;
+                is_removed = true;
+                context.output.note(&format!(
+                    "removed node {old_id}; if a later step fails, run: {}",
+                    join_commands(&new)
+                ));
             }
-            // After an interruption there is one node too many. Otherwise this is a mistaken id.
-            Some(new) if new.voter && old.is_some() && nodes.len() % 2 == 1 => {
-                return Err(Failure::Usage(format!(
-                    "node {node_id} is a voter already; to shrink the cluster, run: quorate cluster remove {old_id}"
-                )));
-            }
-            Some(_) => {}
+            client.add_node(new).await?;
         }
         let applied = nodes.iter().map(|node| node.applied_index).max().unwrap_or(0);
-        if !self.catch_up(client, applied).await?.voter {
-            client.promote_node(*node_id).await?;
-        }
-        if old.is_some() {
+        self.catch_up(client, applied).await?;
+        client.promote_node(*node_id).await?;
+        if !is_removed {
             client.remove_node(*old_id).await?;
         }
         Ok(context.output.line(&if context.output.is_json() {
             json!({"removed": old_id, "added": node_id}).to_string()
         } else {
-            format!("replaced: node {node_id} has a vote, and node {old_id} is no member; stop node {old_id} if it still runs")
+            format!("replaced: node {old_id} by node {node_id}\n\
+                 If node {old_id} still runs, stop it. If the address has changed, update the endpoints of clients and contexts.")
         })?)
     }
 
-    fn new_member(&self, old: Option<&v1::NodeStatus>) -> Result<v1::Member, Failure> {
-        let given = self.client_address.clone().zip(self.peer_address.clone());
-        let inherited =
-            old.and_then(|old| old.member.clone()).map(|old| (old.client_address, old.peer_address));
-        let (client_address, peer_address) = given.or(inherited).ok_or_else(|| {
-            let problem = "is no member; if it was removed already, give --client-address and --peer-address";
-            Failure::Usage(format!("node {} {problem}", self.old_id))
-        })?;
-        Ok(v1::Member { node_id: self.node_id, client_address, peer_address, ..Default::default() })
+    fn new_member(&self, old: &v1::Member) -> v1::Member {
+        v1::Member {
+            node_id: self.node_id,
+            client_address: self.client_address.as_ref().unwrap_or(&old.client_address).clone(),
+            peer_address: self.peer_address.as_ref().unwrap_or(&old.peer_address).clone(),
+            ..Default::default()
+        }
     }
 
     fn check_stopped(&self, old: &v1::NodeStatus) -> Result<(), Failure> {
@@ -111,7 +112,7 @@ impl ReplaceArgs {
     }
 
     /// Waits for as long as the new node answers, since a large snapshot takes long.
-    async fn catch_up(&self, client: &Client, index: u64) -> Result<v1::NodeStatus, Failure> {
+    async fn catch_up(&self, client: &Client, index: u64) -> Result<(), Failure> {
         loop {
             // The node that is asked may learn of the new member a moment after the leader.
             match find(&statuses(client).await?, self.node_id) {
@@ -122,7 +123,7 @@ impl ReplaceArgs {
                     );
                     return Err(Failure::File(problem));
                 }
-                Some(new) if new.applied_index >= index => return Ok(new.clone()),
+                Some(new) if new.applied_index >= index => return Ok(()),
                 _ => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
@@ -137,5 +138,14 @@ pub(super) fn command(old_id: u64, new: &v1::Member) -> String {
     let v1::Member { node_id, client_address, peer_address, .. } = new;
     format!(
         "quorate cluster replace {old_id} --node-id {node_id} --client-address {client_address} --peer-address {peer_address}"
+    )
+}
+
+/// The commands that make a running node a voter.
+pub(super) fn join_commands(new: &v1::Member) -> String {
+    let v1::Member { node_id, client_address, peer_address, .. } = new;
+    format!(
+        "quorate cluster add --node-id {node_id} --client-address {client_address} --peer-address {peer_address} && \
+         quorate cluster promote {node_id}"
     )
 }

@@ -22,13 +22,15 @@ use std::future::Future;
 use std::pin::Pin;
 use std::sync::Arc;
 use std::task::{Context, Poll, ready};
+use std::time::Duration;
 
 use futures_util::future::Either;
+use http_body_util::{BodyExt as _, Limited};
 use quorate_base::long_work::Aside;
 use quorate_base::panics::Isolated;
 use quorate_node::Node;
 use quorate_node::deadline::Came;
-use tokio::time::Instant;
+use tokio::time::{Instant, timeout};
 use tonic::body::Body;
 use tonic::codegen::http::header::CONTENT_TYPE;
 use tonic::codegen::http::{HeaderValue, Request, Response, StatusCode};
@@ -91,10 +93,7 @@ impl Service<Request<Body>> for Services {
     fn call(&mut self, mut request: Request<Body>) -> Answering {
         let all = &*self.0;
         if !is_grpc(&request) {
-            let mut refusal =
-                tonic::Status::invalid_argument("the content type must be application/grpc").into_http();
-            *refusal.status_mut() = StatusCode::UNSUPPORTED_MEDIA_TYPE;
-            let answer: Answer = Box::pin(std::future::ready(Ok(refusal)));
+            let answer: Answer = Box::pin(refuse_content_type(request.into_body()));
             return Answering {
                 answer: Isolated::new("a refusal", Either::Left(answer)),
                 max_message_bytes: None,
@@ -136,6 +135,15 @@ impl Service<Request<Body>> for Services {
 fn is_grpc(request: &Request<Body>) -> bool {
     let content_type = request.headers().get(CONTENT_TYPE).map(HeaderValue::as_bytes).unwrap_or_default();
     matches!(content_type.strip_prefix(b"application/grpc"), Some([] | [b'+' | b';', ..]))
+}
+
+/// Reads a small body first, because curl drops an answer that comes before it has sent its body.
+async fn refuse_content_type(body: Body) -> Result<Response<Body>, Infallible> {
+    drop(timeout(Duration::from_secs(1), Limited::new(body, 16 << 10).collect()).await);
+    let mut refusal =
+        tonic::Status::invalid_argument("the content type must be application/grpc").into_http();
+    *refusal.status_mut() = StatusCode::UNSUPPORTED_MEDIA_TYPE;
+    Ok(refusal)
 }
 
 impl All {

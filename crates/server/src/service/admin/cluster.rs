@@ -28,6 +28,7 @@ impl Service {
         request: v1::StatusRequest,
     ) -> Result<v1::StatusResponse, Failure> {
         if !request.local {
+            self.node.check_member()?;
             return Ok(self.node.status(request.digest).await);
         }
         let nodes = vec![self.node.own_status(request.digest).await];

@@ -59,7 +59,7 @@ struct ServeArgs {
     #[arg(long, value_name = "FILE")]
     webhook_secret_file: Option<PathBuf>,
     /// Take reviews beyond loopback from any caller
-    #[arg(long, env = "QUORATE_INSECURE", value_parser = clap::builder::BoolishValueParser::new())]
+    #[arg(long, env = "QUORATE_INSECURE", value_parser = quorate_config::parse_switch)]
     insecure: bool,
     /// How to reach the API server; by default as the pod's service account
     #[arg(long, value_name = "FILE")]

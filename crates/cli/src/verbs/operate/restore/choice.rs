@@ -44,9 +44,10 @@ pub(super) async fn backups_in(
     }
     // Nothing in the destination tells a drill from the successor of production.
     if listed.iter().any(|backup| backup.lineage < newest) {
-        return refused(&format!(
-            "has its newest backup in lineage {newest}, which began with a restore, perhaps a drill"
-        ));
+        return Err(BackupError::Refused(format!(
+            "the newest backup in {place} is of lineage {newest}, which began with a restore, perhaps a drill; if that \
+             is production, give --lineage {newest}, or else choose from: quorate backup list {place}"
+        )));
     }
     let last_time = if let Target::Time(time) = target { Some(utc(time)) } else { None };
     // A backup is never older than its name. Whole seconds, since only `utc` writes a fraction.

@@ -38,7 +38,7 @@ pub struct RestoreArgs {
     /// [default: the configuration's backup.destination]
     file: Option<String>,
     /// Restore the backup alone, and give up the later events of the archive
-    #[arg(long, conflicts_with_all = ["events", "to_revision", "to_time"])]
+    #[arg(long, conflicts_with_all = ["events", "to_time"])]
     no_roll_forward: bool,
     /// Roll forward with the archive of the configuration, as is the default
     #[arg(long, conflicts_with_all = ["events", "no_roll_forward"])]
@@ -162,7 +162,8 @@ impl Restore<'_> {
                 Ok(self.report(self.source, restored, None, None))
             }
             _ => Err(BackupError::Refused(
-                "no backup precedes the target; give an export or an archive that begins with event 1 as --events".to_owned(),
+                "no backup precedes the target; use the very file that the first node was restored from, or give an export \
+                 or an archive that begins with event 1 as --events".to_owned(),
             )
             .into()),
         }
@@ -177,8 +178,8 @@ impl Restore<'_> {
             (Some(events), _) => archive_at(events, &self.stores)?
                 .map_or_else(|| Later::Export(events.to_owned()), Later::Archive),
             (None, Some(archive)) if !arguments.no_roll_forward => Later::Archive(archive.store.clone()),
-            (None, _) if matches!(self.target, Target::End) => Later::Nowhere,
-            (None, _) => return misuse("a target needs --events, or a configuration with [archive]"),
+            (None, _) if arguments.to_time.is_none() => Later::Nowhere,
+            (None, _) => return misuse("--to-time needs --events, or a configuration with [archive]"),
         })
     }
 
@@ -191,6 +192,7 @@ impl Restore<'_> {
     ) -> Result<Report, Failure> {
         let (header, backup) = Header::peek(open_within(file, &self.stores)?)?;
         let (ledger, target) = (header.first_leaf.map(LedgerId::of), self.target);
+        let with_way_out = |error| with_way_out(&error, header.is_thin() && self.config.archive.is_some());
         let archive = match (later, &self.config.archive) {
             (Later::Archive(settings), _) => Some(lineages(settings, ledger).await.map_err(with_way_out)?),
             // The omitted events come from the archive also without a roll forward.
@@ -213,6 +215,7 @@ impl Restore<'_> {
                     let problem = "the backup's cluster had an archive, and this configuration has none; name it with --events";
                     Err(with_way_out(BackupError::Refused(problem.to_owned())))
                 }
+                (Later::Nowhere, _) => check_reaches(backup, target).map(|()| None),
                 _ => Ok(export.map(|export| RollForward { export, target })),
             }
         };
@@ -260,9 +263,7 @@ impl Restore<'_> {
         let mut command = Vec::from(["quorate", "backup", "restore", source].map(str::to_owned));
         let mut add = |flag: &str, value: &dyn ToString| command.extend([flag.to_owned(), value.to_string()]);
         arguments.events.iter().for_each(|events| add("--events", events));
-        if lineage.is_some() || arguments.events.is_some() {
-            add("--to-revision", &restored.reached.revision);
-        }
+        add("--to-revision", &restored.reached.revision);
         lineage.iter().for_each(|id| add("--lineage", id));
         arguments.key.iter().for_each(|key| add("--key", key));
         add("--config", &"NODE.toml");
@@ -277,8 +278,28 @@ struct Origin {
     lineage: u64,
 }
 
-fn with_way_out(error: BackupError) -> BackupError {
+/// Nodes that back up to folders of their own have files of one name and of different revisions.
+fn check_reaches(backup: &Verified, target: Target) -> Result<(), BackupError> {
+    match target {
+        Target::Revision(revision) if revision > backup.checkpoint.size => {
+            Err(BackupError::Refused(format!(
+                "the backup ends at revision {}, before {revision}; use the very file that the first node was restored \
+             from, or give the later events with --events",
+                backup.checkpoint.size
+            )))
+        }
+        _ => target.check_not_before(backup),
+    }
+}
+
+/// A thin backup reads the configured archive also without a roll forward.
+fn with_way_out(error: &BackupError, needs_archive: bool) -> BackupError {
+    let first = if needs_archive {
+        "remove [archive] and backup.omit_archived from the configuration, and "
+    } else {
+        ""
+    };
     BackupError::Refused(format!(
-        "{error}\n  To restore the backup alone, and lose everything after it, give --no-roll-forward."
+        "{error}\n  To restore the backup alone, and lose everything after it, {first}give --no-roll-forward."
     ))
 }
