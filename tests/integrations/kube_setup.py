@@ -172,11 +172,11 @@ class Kube:
         self.process.kill()
         self.process.wait()
 
-    def webhook(self) -> Object:
+    def webhook(self, secret: str = "") -> Object:
         config = yaml.safe_load((MANIFESTS / "webhook.yaml").read_text())
         bundle = base64.b64encode(self.server.authority.path.read_bytes()).decode()
         for webhook in config["webhooks"]:
-            path = webhook["clientConfig"]["service"]["path"]
+            path = (secret and f"/{secret}") + webhook["clientConfig"]["service"]["path"]
             webhook["clientConfig"] = {"url": f"https://{self.address}{path}", "caBundle": bundle}
         rules = config["webhooks"][0]["rules"]
         rules += [rule_for(kind, apiVersions=["*"], operations=["CREATE"]) for kind in self.counted]

@@ -60,13 +60,16 @@ def test_the_commands_of_the_guide_work(kube: Kube, node: Nodes, tmp_path: Path)
     node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
     env = kube.server.env | node.env
     shutil.copytree(MANIFESTS, tmp_path / "deploy/kubernetes")
-    (tmp_path / "deploy/kubernetes/webhook.yaml").write_text(yaml.safe_dump(kube.webhook()))
     for name, file in {"tls.crt": kube.certificate, "tls.key": kube.key, "kubeconfig": kube.kubeconfig}.items():
         shutil.copy(file, tmp_path / name)
     kube.set_up_gpu_pool()
     run_guide(SET_UP_GUIDE, env, tmp_path, "key")
 
-    start, replaced = re.subn(r"--listen \S+", f"--listen {kube.address}", guide_block("quorate kube"))
+    write_secret, start = guide_block("quorate kube").split("\n", 1)
+    run_script(write_secret, env, tmp_path)
+    registration = kube.webhook((tmp_path / "webhook.secret").read_text().strip())
+    (tmp_path / "deploy/kubernetes/webhook.yaml").write_text(yaml.safe_dump(registration))
+    start, replaced = re.subn(r"--listen \S+", f"--listen {kube.address}", start)
     assert replaced == 1
     command = ["env", "-i", "-C", tmp_path, *map("=".join, env.items()), "bash", "-c", f"exec {start}"]
     kube.process = kube.stack.enter_context(running(command, kube.log))

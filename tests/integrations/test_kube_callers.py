@@ -63,11 +63,7 @@ def test_a_secret_in_the_path_guards_admission_but_not_the_probes(kube: Kube, no
             assert kube.request("POST", prefix + path, json={}).status_code == 403
         assert kube.request("POST", f"/{SECRET}{path}", data="malformed").status_code == 400
 
-    registration = kube.webhook()
-    for webhook in registration["webhooks"]:
-        client = webhook["clientConfig"]
-        client["url"] = client["url"].replace(kube.address, f"{kube.address}/{SECRET}")
-    kube.server.call("POST", WEBHOOKS, registration)
+    kube.server.call("POST", WEBHOOKS, kube.webhook(SECRET))
     eventually(kube.called)
     namespace = kube.namespace()
     namespace.create(pod("3"))
