@@ -99,7 +99,7 @@ def test_a_front_end_names_its_users(user, tmp_path, setting, warning):
 
 @full
 def test_the_story_fails_and_the_log_says_why_if_the_template_caps_the_wrong_label(tmp_path):
-    for name in ("scripts", "clients", "Cargo.lock"):
+    for name in ("scripts", "clients", "proto", "Cargo.lock"):
         (tmp_path / name).symlink_to(ROOT / name)
     example = shutil.copytree(ROOT / "examples", tmp_path / "examples") / EXAMPLE.name
     (example / "plan.yaml").write_text((EXAMPLE / "plan.yaml").read_text().replace("model_group=", "model="))
