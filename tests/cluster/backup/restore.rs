@@ -164,8 +164,8 @@ async fn a_restore_rolls_forward_to_a_revision_or_a_time() {
     let restore = format!("backup restore {backup} --config {}", text(&cluster.nodes[0].config));
     for (words, says) in [
         (format!("{all} --to-revision 6"), "the last revision before it is 5"),
-        (format!("{all} --to-revision 2"), "restore an older backup"),
-        (format!("{all} --to-time 2020-01-01T00:00:00Z"), "restore an older backup"),
+        (format!("{late} --to-revision 2"), "needs it from 1"),
+        (format!("{all} --to-time 2020-01-01T00:00:00Z"), "before the ledger's first event"),
         (format!("{all} --to-revision 9"), "ends at event 8"),
         (late.clone(), "needs it from 4"),
         (format!("{other} --to-time {time}"), "say --to-revision 5"),

@@ -47,7 +47,7 @@ async fn a_thin_backup_restores_every_event_with_its_archive_and_the_state_witho
     let restore =
         |cluster: &Cluster| format!("backup restore {thin} --config {}", text(&cluster.nodes[0].config));
     fs::rename(&archive, file(&shell, "unmounted")).expect("moved");
-    shell.failure(&restore(&cluster), 1, &["is its volume mounted", "without [archive]"]).await;
+    shell.failure(&restore(&cluster), 1, &["is its volume mounted", "remove [archive]"]).await;
     fs::rename(file(&shell, "unmounted"), &archive).expect("moved");
     let second =
         files_in(&archive).into_iter().filter(|file| file.ends_with(".zst")).nth(1).expect("a segment");
@@ -63,7 +63,9 @@ async fn a_thin_backup_restores_every_event_with_its_archive_and_the_state_witho
 
     cluster.settings.sections = "";
     drop(renew(&mut cluster, &[3]));
-    assert!(shell.run(&restore(&cluster)).await.stderr.contains("count as compacted"));
+    assert!(
+        shell.run(&(restore(&cluster) + " --no-roll-forward")).await.stderr.contains("count as compacted")
+    );
     cluster.start_node(0);
     let bare = settled(&cluster).await;
     bare.failure(&reads[1], 1, &["OUT_OF_RANGE"]).await;

@@ -6,7 +6,7 @@ use std::time::Duration;
 use std::{fs, io};
 
 use hyper_util::rt::TokioIo;
-use quorate::client::{new_request_id, v1};
+use quorate::client::{Client, ClientOptions, new_request_id, v1};
 use quorate::proto::Undecoded;
 use rcgen::{CertificateParams, DnType, Issuer, KeyPair};
 use rustls::pki_types::pem::PemObject as _;
@@ -115,10 +115,15 @@ async fn a_new_cluster_is_closed_from_its_first_byte() {
             site.init().await;
         }
         for token in ["", &unknown] {
-            let refused = site.client(0, &site.credentials(token)).initialize_at(0).await.unwrap_err();
+            let options = ClientOptions { timeout: Duration::from_secs(3), ..ClientOptions::default() };
+            let address = site.cluster.nodes[0].client_address();
+            let client = Client::with_credentials(&[address], options, &site.credentials(token)).unwrap();
+            let refused = client.initialize_at(0).await.unwrap_err();
             assert!(refused.to_string().contains("token"), "{refused}");
             let token = Some(token).filter(|token| !token.is_empty());
-            assert_eq!(https(&site, "/api/v1/cluster", token, None).await.unwrap().0, 401);
+            // A node without a ledger cannot tell whether the other nodes know a token.
+            let expected = if is_formed || token.is_none() { 401 } else { 503 };
+            assert_eq!(https(&site, "/api/v1/cluster", token, None).await.unwrap().0, expected);
         }
         assert_eq!(https(&site, "/api/v1/cluster", Some(&site.token), None).await.unwrap().0, 200);
 
@@ -231,7 +236,7 @@ async fn certificates_are_reloaded_and_their_expiry_is_reported() {
         eventually(words, async || site.status(0).await.problem.contains(words).then_some(())).await;
     };
     let now = site.status(0).await.clock_ms;
-    assert_eq!((sample(&scrape().await, EXPIRY) * 1_000 - now).div_ceil(24 * HOUR_MS), 365);
+    assert_eq!((sample(&scrape().await, EXPIRY) * 1_000 - now).div_ceil(24 * HOUR_MS), 3_650);
 
     let names = ["node-1.quorate.quorate.internal", "127.0.0.1"];
     let (certificate, key) = issue(&site.file(""), "short-lived", &names, now + HOUR_MS);
