@@ -131,3 +131,18 @@ async fn the_printed_command_refuses_another_backup_of_the_same_name() {
     }
     shell.answer(&command).await;
 }
+
+#[tokio::test(flavor = "multi_thread")]
+async fn without_an_archive_a_target_is_reached_by_the_events_in_the_backup() {
+    let mut cluster = Cluster::form(alone()).await;
+    let shell = Shell::new(&cluster);
+    furnish(&shell).await;
+    let target = reserve(&shell, 1).await;
+    reserve(&shell, 2).await;
+    let backup = file(&shell, "main.backup");
+    shell.answer(&format!("backup create -o {backup}")).await;
+    drop(renew(&mut cluster, &[2, 3]));
+    let restored = restore_all(&mut cluster, &shell, &format!("{backup} --to-revision {target}")).await;
+    assert_eq!(held(&restored).await, "1");
+    audit(&restored).await;
+}

@@ -8,6 +8,7 @@
 //! | `write`, `verify` | from a copy of the store to a file; whether a file is whole and signed |
 //! | `destination` | the folder or bucket of scheduled backups |
 //! | `catalog` | all backups in a destination |
+//! | `events` | the events in a backup, as an export |
 //! | `ownership` | which ledger the files in a destination belong to |
 //! | `restore`, `refill`, `roll_forward` | a data directory from a backup, its omitted events, and later ones |
 //! | `recover` | a one-node cluster from a survivor's data directory |
@@ -17,6 +18,7 @@
 pub mod catalog;
 mod contents;
 pub mod destination;
+pub mod events;
 mod frame;
 pub mod header;
 pub mod ownership;

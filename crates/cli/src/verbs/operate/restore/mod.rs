@@ -3,19 +3,19 @@
 mod choice;
 mod report;
 
-use std::io::Read;
+use std::io::{self, Read};
 
 use clap::Args;
 use quorate_base::rng::{Rng as _, SystemRng};
 use quorate_codec::proof::signed_note::NoteVerifier;
 use quorate_config::{BackupSettings, Config, StartArgs};
 use quorate_engine::archive::lineage::Lineages;
-use quorate_engine::backup::BackupError;
 use quorate_engine::backup::header::Header;
 use quorate_engine::backup::ownership::LedgerId;
 use quorate_engine::backup::restore::{Restored, restore};
 use quorate_engine::backup::roll_forward::{RollForward, Target};
 use quorate_engine::backup::verify::Verified;
+use quorate_engine::backup::{BackupError, events};
 
 use self::choice::{Course, backups_in};
 use self::report::Report;
@@ -104,11 +104,13 @@ impl RestoreArgs {
 impl Restore<'_> {
     async fn run(&self, output: &mut Output) -> Result<Report, Failure> {
         let (arguments, destination) = (self.arguments, archive_at(self.source, &self.stores)?);
+        // Without later events, the newest backup reaches a target best: it has the earlier events too.
+        let has_later = arguments.events.is_some() || self.config.archive.is_some();
+        let latest = if has_later { self.target } else { Target::End };
         let backups = match &destination {
             None => vec![self.source.to_owned()],
             Some(destination) => {
-                match backups_in(destination, &self.config.cluster, arguments.lineage.lineage, self.target)
-                    .await?
+                match backups_in(destination, &self.config.cluster, arguments.lineage.lineage, latest).await?
                 {
                     Some(backups) => backups,
                     None if arguments.file.is_none() => {
@@ -141,6 +143,13 @@ impl Restore<'_> {
             let mut origin = None;
             match Box::pin(self.start_from_backup(file, &later, &mut origin)).await {
                 Err(Failure::Backup(error @ BackupError::AfterTarget { .. })) => {
+                    if let (Later::Nowhere, Some(Origin { whole_history: Some(name), .. })) =
+                        (&later, &origin)
+                        && !arguments.no_roll_forward
+                        && file != "-"
+                    {
+                        return self.start_from_events_in(file, name).await;
+                    }
                     output.note(&format!("skipped {file}: {error}"));
                     too_new = origin;
                 }
@@ -178,8 +187,7 @@ impl Restore<'_> {
             (Some(events), _) => archive_at(events, &self.stores)?
                 .map_or_else(|| Later::Export(events.to_owned()), Later::Archive),
             (None, Some(archive)) if !arguments.no_roll_forward => Later::Archive(archive.store.clone()),
-            (None, _) if arguments.to_time.is_none() => Later::Nowhere,
-            (None, _) => return misuse("--to-time needs --events, or a configuration with [archive]"),
+            (None, _) => Later::Nowhere,
         })
     }
 
@@ -202,7 +210,9 @@ impl Restore<'_> {
         let export = if let Later::Export(file) = later { Some(open(file)?) } else { None };
         let mut followed = None;
         let forward = |backup: &Verified| {
-            *origin = Some(Origin { ledger, lineage: backup.lineage });
+            let whole_history = (backup.header.omitted.size() == 0).then(|| backup.checkpoint.origin.clone());
+            *origin = Some(Origin { ledger, lineage: backup.lineage, whole_history });
+            target.check_not_before(backup)?;
             match (later, &archive) {
                 (Later::Archive(_), Some(all)) => {
                     let (chosen, own) =
@@ -220,7 +230,23 @@ impl Restore<'_> {
             }
         };
         let restored = self.fill(Some(Box::new(backup)), archive.as_ref(), forward).await?;
-        Ok(self.report(file, restored, followed, archive))
+        let mut report = self.report(file, restored, followed, archive);
+        // Only this very revision will do for the other nodes: a later backup could be cut to another log position.
+        report.command.extend(matches!(later, Later::Nowhere).then(|| "--no-roll-forward".to_owned()));
+        Ok(report)
+    }
+
+    /// From the first event in a backup that is after the target.
+    async fn start_from_events_in(&self, file: &str, ledger_name: &str) -> Result<Report, Failure> {
+        let (path, stores) = (file.to_owned(), Vec::from_iter(self.stores.iter().copied().cloned()));
+        let open = move || match open_within(&path, &Vec::from_iter(&stores)) {
+            Ok(backup) => Ok(Box::new(backup) as Box<dyn Read>),
+            Err(failure) => Err(io::Error::other(failure.to_string())),
+        };
+        let export = Box::new(events::export(open, ledger_name.to_owned())?);
+        let restored =
+            self.fill(None, None, |_| Ok(Some(RollForward { export, target: self.target }))).await?;
+        Ok(self.report(file, restored, None, None))
     }
 
     /// From a snapshot or from the first event. `lineage` is that of a backup which was too new.
@@ -267,7 +293,6 @@ impl Restore<'_> {
         lineage.iter().for_each(|id| add("--lineage", id));
         arguments.key.iter().for_each(|key| add("--key", key));
         add("--config", &"NODE.toml");
-        command.extend(arguments.no_roll_forward.then(|| "--no-roll-forward".to_owned()));
         Report { restored, lineage, archive, command }
     }
 }
@@ -276,6 +301,8 @@ impl Restore<'_> {
 struct Origin {
     ledger: Option<LedgerId>,
     lineage: u64,
+    /// The ledger's name, if the backup has all events from the first one on.
+    whole_history: Option<String>,
 }
 
 /// Nodes that back up to folders of their own have files of one name and of different revisions.
@@ -284,11 +311,11 @@ fn check_reaches(backup: &Verified, target: Target) -> Result<(), BackupError> {
         Target::Revision(revision) if revision > backup.checkpoint.size => {
             Err(BackupError::Refused(format!(
                 "the backup ends at revision {}, before {revision}; use the very file that the first node was restored \
-             from, or give the later events with --events",
+                 from, or give the later events with --events",
                 backup.checkpoint.size
             )))
         }
-        _ => target.check_not_before(backup),
+        _ => Ok(()),
     }
 }
 

@@ -49,8 +49,10 @@ impl Report {
             }
         }
         if let (Target::Time(time), true) = (target, reached.is_the_end) {
-            warnings
-                .push(format!("the export has no event after {}: it may have been made before", utc(time)));
+            warnings.push(format!(
+                "no event after {} was found: the backup or the export may have been made before",
+                utc(time)
+            ));
         }
         if reached.has_auth {
             warnings.push(format!(
