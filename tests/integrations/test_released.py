@@ -27,6 +27,8 @@ HIDDEN = [
 ]
 # The changelog has an upgrade step for each of these.
 INTENDED = {
+    "quorate cluster certificate --days: no longer defaults to 365",
+    "quorate cluster new --days: no longer defaults to 365",
     "quorate quota set --enforcement: no longer defaults to enforce",
     "quorate quota set --on-reduce: no longer defaults to freeze",
     "quorate quota set --tz: no longer defaults to UTC",
