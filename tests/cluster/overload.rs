@@ -89,10 +89,10 @@ fn send_once(node: &Node, history: &History, batches: &[Batch]) -> JoinSet<Resul
     batches.iter().map(send).collect()
 }
 
-/// Has all batches sent by so many clients, again and again while they are refused.
-fn storm(clients: usize, node: &Node, history: &History, batches: &[Batch]) -> JoinSet<()> {
-    let mut calls = JoinSet::new();
-    for _ in 0..clients {
+/// A client learns the cluster version before its first command, which needs a quorum. These know it already.
+async fn greedy_clients(count: usize, node: &Node) -> Vec<Client> {
+    let mut clients = Vec::new();
+    for _ in 0..count {
         let options = ClientOptions {
             actor: Some(GREEDY.to_owned()),
             reason: Some(why()),
@@ -102,6 +102,16 @@ fn storm(clients: usize, node: &Node, history: &History, batches: &[Batch]) -> J
         };
         let client =
             Client::from_channels(vec![(node.client_address(), patient(node))], options).expect("a client");
+        client.get_time(v1::GetTimeRequest {}).await.expect("the version");
+        clients.push(client);
+    }
+    clients
+}
+
+/// Has all batches sent by each client, again and again while they are refused.
+fn storm(clients: &[Client], history: &History, batches: &[Batch]) -> JoinSet<()> {
+    let mut calls = JoinSet::new();
+    for client in clients {
         for batch in batches {
             let (client, history, batch) = (client.clone(), history.clone(), Arc::clone(batch));
             // What came of it is asked for later.
@@ -151,6 +161,7 @@ async fn who_sends_too_much_is_refused_alone_and_every_command_takes_effect_once
 
     let node = &cluster.nodes[leader];
     let followers: Vec<&Node> = cluster.nodes.iter().filter(|other| other.id != node.id).collect();
+    let clients = greedy_clients(CLIENTS, node).await;
     followers.iter().for_each(|follower| follower.signal("STOP"));
     let before = node.process().resident_kb();
     let mut first = send_once(node, &history, &batches);
@@ -160,7 +171,7 @@ async fn who_sends_too_much_is_refused_alone_and_every_command_takes_effect_once
     let refused = ended.expect_err("a batch without a place is refused as a whole");
     assert_eq!(reason(&refused).as_deref(), Some("OVERLOADED"));
     assert!(refused.get_error_details().retry_info().is_some(), "{refused:?}");
-    let mut calls = storm(CLIENTS, node, &history, &batches);
+    let mut calls = storm(&clients, &history, &batches);
     let ledger = LedgerClient::new(patient(node));
     let refused = eventually("one more command of the same actor is refused", async || {
         reason(&answer(&ledger, GREEDY, greedy, SHORT).await?)
@@ -228,9 +239,10 @@ async fn what_would_be_decided_too_late_is_refused_before_it_waits() {
     let batches = [batch()];
     let node = &cluster.nodes[leader];
     let followers: Vec<&Node> = cluster.nodes.iter().filter(|other| other.id != node.id).collect();
+    let clients = greedy_clients(1, node).await;
     followers.iter().for_each(|follower| follower.signal("STOP"));
     // They have room, and wait.
-    let mut calls = storm(1, node, &history, &batches);
+    let mut calls = storm(&clients, &history, &batches);
     let ledger = LedgerClient::new(patient(node));
     // The first that comes behind them waits in vain: so long they take at least.
     let refused = eventually("one more command of the same actor is refused", async || {
