@@ -128,7 +128,7 @@ async fn own(node: &Node, destination: &Destination, backups: Vec<File>) -> Vec<
             Ok(false) => own.push(backup),
             Ok(true) => {}
             Err(error) => {
-                tracing::warn!(%error, name = %backup.location, "an unreadable backup is not pruned")
+                tracing::warn!(%error, name = %backup.location, "an unreadable backup is not pruned");
             }
         }
     }

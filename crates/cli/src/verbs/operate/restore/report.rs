@@ -44,7 +44,7 @@ impl Report {
                 }
                 Ok(_) => {}
                 Err(error) => {
-                    warnings.push(format!("{} may have newer backups: {error}", backups.destination))
+                    warnings.push(format!("{} may have newer backups: {error}", backups.destination));
                 }
             }
         }
