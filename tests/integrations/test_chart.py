@@ -190,7 +190,7 @@ def test_a_parent_chart_switches_the_subchart_and_includes_it_twice(tmp_path: Pa
 
 
 def test_a_restore_gets_only_the_given_flags(tmp_path: Path) -> None:
-    for flags, expected in [([], []), (["--set=restoreArgs={--no-roll-forward}"], ["--no-roll-forward"])]:
+    for flags, expected in [([], ["--roll-forward"]), (["--set=restoreArgs={--no-roll-forward}"], ["--no-roll-forward"])]:
         [nodes] = [it for it in render(tmp_path, "restore", *flags).values() if it["kind"] == "StatefulSet"]
         [restore] = nodes["spec"]["template"]["spec"]["initContainers"]
         assert restore["args"][1:] == ["/restore/main.backup", *expected]

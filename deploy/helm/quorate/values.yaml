@@ -87,7 +87,7 @@ backup:
 # A backup in `volumeMounts` or an archive, from which initial nodes without data start. Unset it once they run.
 restoreFrom: ""
 # The flags of `quorate backup restore`, such as --lineage=ID, --to-revision=N or --no-roll-forward.
-restoreArgs: []
+restoreArgs: [--roll-forward]
 
 # For the pods of the nodes. Without `affinity` they prefer different machines.
 resources:

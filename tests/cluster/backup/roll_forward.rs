@@ -38,8 +38,10 @@ async fn archived_events_that_are_out_of_reach_are_given_up_only_on_request() {
     shell.failure(&restore(&cluster.nodes[0], &backup), 1, &["mounted", "--no-roll-forward"]).await;
     cluster.settings.sections = "";
     drop(renew(&mut cluster, &[3]));
-    shell.failure(&restore(&cluster.nodes[0], &backup), 1, &["had an archive", "--no-roll-forward"]).await;
-    let restored = restore_all(&mut cluster, &shell, &format!("{backup} --no-roll-forward")).await;
+    shell
+        .failure(&restore(&cluster.nodes[0], &format!("{backup} --roll-forward")), 1, &["had an archive"])
+        .await;
+    let restored = restore_all(&mut cluster, &shell, &backup).await;
     assert_eq!(held(&restored).await, "1");
 }
 

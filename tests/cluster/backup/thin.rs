@@ -63,9 +63,7 @@ async fn a_thin_backup_restores_every_event_with_its_archive_and_the_state_witho
 
     cluster.settings.sections = "";
     drop(renew(&mut cluster, &[3]));
-    assert!(
-        shell.run(&(restore(&cluster) + " --no-roll-forward")).await.stderr.contains("count as compacted")
-    );
+    assert!(shell.run(&restore(&cluster)).await.stderr.contains("count as compacted"));
     cluster.start_node(0);
     let bare = settled(&cluster).await;
     bare.failure(&reads[1], 1, &["OUT_OF_RANGE"]).await;

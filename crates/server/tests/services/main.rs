@@ -128,6 +128,8 @@ fn rejection(status: &Status) -> v1::Rejection {
 fn config(max_message_bytes: usize) -> Config {
     let mut config = configs(1).remove(0);
     config.client.max_message_bytes = max_message_bytes;
+    // So that a test of a failing flush need not wait for one.
+    config.raft.flush_after_events = 1;
     config
 }
 

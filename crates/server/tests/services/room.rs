@@ -80,7 +80,8 @@ async fn a_refusal_says_whose_disk_how_much_is_left_and_what_to_do() {
     assert_eq!((info.metadata["node_id"].as_str(), info.metadata["free_bytes"].as_str()), ("1", "5242880"));
     assert!(details.retry_info().is_some_and(|retry| retry.retry_delay.is_some()), "{details:?}");
     assert!(quorate_client::rejection_of(&refused).is_none(), "the ledger has not decided it");
-    let said = "the disk of node 1 is nearly full, with 5 MiB free: nothing was decided; make room on it";
+    let said =
+        "the disk of node 1 is nearly full, with 5 MiB free: nothing was decided; free space or inodes";
     assert!(refused.message().starts_with(said), "{refused:?}");
 }
 

@@ -88,7 +88,7 @@ spec:
             - |
               grep -qF '[[members]]' "$QUORATE_CONFIG" || exit 0
               ls -A /var/lib/quorate/data 2>/dev/null | grep -q . || exec quorate backup restore "$@" --config "$QUORATE_CONFIG"
-          args: {{ concat (list "restore" .) ($.Values.restoreArgs | default list) | toJson }}
+          args: {{ concat (list "restore" .) (ternary $.Values.restoreArgs (list "--roll-forward") (hasKey $.Values "restoreArgs")) | toJson }}
       {{- end }}
       containers:
         - name: node

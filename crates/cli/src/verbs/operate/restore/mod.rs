@@ -40,7 +40,7 @@ pub struct RestoreArgs {
     /// Restore the backup alone, and give up the later events of the archive
     #[arg(long, conflicts_with_all = ["events", "to_time"])]
     no_roll_forward: bool,
-    /// Roll forward with the archive of the configuration, as is the default
+    /// Also refuse if the backup's cluster had an archive, and the configuration has none
     #[arg(long, conflicts_with_all = ["events", "no_roll_forward"])]
     roll_forward: bool,
     /// Roll forward with the later events of this `quorate events export`, or of this archive
@@ -221,9 +221,9 @@ impl Restore<'_> {
                     followed = Some(course.0.lineage.id);
                     course.after(backup)
                 }
-                (Later::Nowhere, _) if backup.archived_through > 0 && !self.arguments.no_roll_forward => {
+                (Later::Nowhere, _) if backup.archived_through > 0 && self.arguments.roll_forward => {
                     let problem = "the backup's cluster had an archive, and this configuration has none; name it with --events";
-                    Err(with_way_out(BackupError::Refused(problem.to_owned())))
+                    Err(BackupError::Refused(problem.to_owned()))
                 }
                 (Later::Nowhere, _) => check_reaches(backup, target).map(|()| None),
                 _ => Ok(export.map(|export| RollForward { export, target })),
