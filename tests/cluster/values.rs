@@ -179,7 +179,8 @@ mod upgrade {
         let reserved = shell.json("reserve acme:cost_usd=2.5").await;
         released::replace_all(&mut cluster).await;
         let shell = Shell::new(&cluster);
-        shell.answer("cluster upgrade").await;
+        let upgraded = shell.run("cluster upgrade").await;
+        assert!(upgraded.code == Some(0) && upgraded.stderr.contains("cost_usd from 2 to 9"), "{upgraded:?}");
         assert_eq!(decimals(&shell, "cost_usd").await, 9);
         shell.answer(&format!("commit {} acme:cost_usd=0.0016", reserved["hold_id"])).await;
 

@@ -368,6 +368,12 @@ mod upgrade {
         let (mut site, mut customers) = start_at_version_15().await;
         site.install_this_release();
         site.text("admin", "cluster upgrade").await;
+        // A customer must not lower its bill even if it may still change its own limit.
+        site.text("admin", "auth role put owner own_limit").await;
+        for customer in &customers {
+            site.text("admin", &format!("auth grant {} owner {}", customer.key("admin"), customer.path))
+                .await;
+        }
         // Version 15 billed the use of the pack again. This corrects that, so the journal omits it.
         site.text("billing", "credit add llm/packs cost_usd 12 --name twice --discount").await;
         join_all(customers.iter_mut().map(|it| it.live(&site, 1))).await;
