@@ -523,6 +523,13 @@ fn check_places(state: &State) {
                 let Some((above, most)) = above else {
                     continue;
                 };
+                // From version 17 a limit from a rule may exceed the one above, which binds anyway.
+                if state.version() >= 17
+                    && policy != ChildPolicy::SumWithinParent
+                    && state.assignment(scope.id).is_some()
+                {
+                    continue;
+                }
                 let place = format!("{} below {}", scope.path, above.path);
                 assert!(quota.policy.limit != Limit::Unlimited, "no limit at {place}");
                 let period = |scope: &Scope| scope.quota(account.resource)?.policy.timing().period;
