@@ -49,9 +49,10 @@ impl ChannelKind {
         match self {
             Self::Webhook => (&["url", "secret"], &["group"]),
             Self::Slack => (&["url"], &["group"]),
-            Self::Email => {
-                (&["server", "from", "to"], &["tls", "hello_name", "username", "password", "group"])
-            }
+            Self::Email => (
+                &["server", "from", "to"],
+                &["tls", "hello_name", "username", "password", "group", "to_label", "to_domains"],
+            ),
             Self::PagerDuty => (&["routing_key"], &["url"]),
         }
     }
@@ -95,6 +96,9 @@ pub struct ChannelSettings {
     pub from: String,
     #[serde(default)]
     pub to: Vec<String>,
+    pub to_label: Option<String>,
+    #[serde(default)]
+    pub to_domains: Vec<String>,
 }
 
 fn default_timeout_ms() -> u64 {
@@ -143,6 +147,24 @@ impl ChannelSettings {
         (port != 0).then_some((host.trim_matches(['[', ']']), port))
     }
 
+    fn check_labelled_recipients(&self, check: &mut impl FnMut(bool, &str, &str)) {
+        check(
+            self.to_label.is_some() == self.to_domains.is_empty(),
+            "to_label",
+            "and to_domains go together; give both, or neither",
+        );
+        check(
+            self.to_domains.iter().any(|domain| DnsName::try_from(domain.as_str()).is_err()),
+            "to_domains",
+            "must list whole domains, such as example.com",
+        );
+        check(
+            self.to_label.is_some() && self.group == Some(true),
+            "group",
+            "does not go with to_label, because a group would show one user's alerts to another",
+        );
+    }
+
     fn check(&self, mut check: impl FnMut(bool, &str, &str)) {
         check(
             !is_label(&self.name) || self.name.len() > 63,
@@ -161,6 +183,7 @@ impl ChannelSettings {
             "hello_name",
             "must be a host name, such as q1.example.com",
         );
+        self.check_labelled_recipients(&mut check);
         let mut given = vec![
             ("group", self.group.is_some()),
             ("server", self.server.is_some()),
@@ -169,6 +192,8 @@ impl ChannelSettings {
             ("username", self.username.is_some()),
             ("from", !self.from.is_empty()),
             ("to", !self.to.is_empty()),
+            ("to_label", self.to_label.is_some()),
+            ("to_domains", !self.to_domains.is_empty()),
         ];
         for (key, value, file) in self.secrets() {
             check(value.is_some() && file.is_some(), key, &format!("and {key}_file are both set; keep one"));
@@ -249,6 +274,12 @@ mod tests {
     fn each_mistake_is_named_by_its_key() {
         for (keys, expected) in [
             ("kind = 'slack'; url_file = 'f'", ""),
+            ("kind = 'email'; server = 'm:25'; from = 'f'; to = ['t']; to_label = 'email'", "to_label"),
+            (
+                "kind = 'email'; server = 'm:25'; from = 'f'; to = ['t']; to_label = 'email'; group = true; \
+                 to_domains = ['@example.com']",
+                "to_domains group",
+            ),
             ("kind = 'webhook'; url = 'u'; url_file = 'f'", "url secret"),
             ("kind = 'pagerduty'; routing_key = 'k'; group = true; retry_ms = 0", "retry_ms group"),
             (

@@ -12,7 +12,7 @@ use quorate_node::Node;
 use tokio::time::{Instant, sleep, sleep_until, timeout};
 
 use super::message::{Item, Message};
-use super::transport::SendError;
+use super::transport::{SendError, Transport};
 use super::{Channel, deferred};
 
 /// Polling, because a wake-up for every log entry would cost the write path.
@@ -73,7 +73,15 @@ impl Delivery<'_> {
                 .map(encode_notification)
                 .collect();
             let epoch_at = |revision| self.node.epochs().get().id_at(revision);
-            waiting.into_iter().map(|one| Item::new(self.node.cluster(), one, epoch_at)).collect()
+            let mut items: Vec<_> =
+                waiting.into_iter().map(|one| Item::new(self.node.cluster(), one, epoch_at)).collect();
+            if let Transport::Email(mailer) = &self.channel.transport {
+                let state = self.node.state();
+                items
+                    .iter_mut()
+                    .for_each(|item| item.recipient = mailer.address_of(&state, &item.notice.scope));
+            }
+            items
         })?)
     }
 

@@ -20,6 +20,8 @@ pub(super) struct Item {
     time_ms: u64,
     resolved: bool,
     pub(super) notice: v1::AlertNotice,
+    /// The e-mail address of its scope, which gets it in place of the channel's recipients.
+    pub(super) recipient: Option<lettre::Address>,
 }
 
 impl Item {
@@ -47,6 +49,7 @@ impl Item {
             time_ms,
             resolved,
             notice,
+            recipient: None,
         }
     }
 

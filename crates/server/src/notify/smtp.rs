@@ -12,6 +12,7 @@ use lettre::transport::smtp::commands::{Data, Mail, Rcpt};
 use lettre::transport::smtp::extension::{ClientId, MailBodyParameter, MailParameter};
 use quorate_config::backup::is_label;
 use quorate_config::channels::{ChannelSettings, SmtpTls};
+use quorate_ledger::{Path, State};
 
 use super::message::Message;
 use super::transport::SendError;
@@ -24,6 +25,8 @@ pub(super) struct Mailer {
     credentials: Option<Credentials>,
     from: Mailbox,
     to: Vec<Mailbox>,
+    to_label: Option<String>,
+    to_domains: Vec<String>,
 }
 
 /// A mail that the server has not taken for some recipients.
@@ -51,20 +54,38 @@ impl Mailer {
             credentials: login.map(|(username, password)| Credentials::new(username, password)),
             from: mailbox("from", &settings.from)?,
             to: settings.to.iter().map(|to| mailbox("to", to)).collect::<Result<_, _>>()?,
+            to_label: settings.to_label.clone(),
+            to_domains: settings.to_domains.clone(),
         })
+    }
+
+    /// Whether each scope gets its own mail.
+    pub(super) fn is_personal(&self) -> bool {
+        self.to_label.is_some()
+    }
+
+    /// The address in a scope's label, or else the scope's name, if its domain is allowed.
+    pub(super) fn address_of(&self, state: &State, scope: &str) -> Option<Address> {
+        let (label, scope) = (self.to_label.as_ref()?, state.scope_at(&Path::parse(scope).ok()?)?);
+        let address: Address = scope.labels.get(label).or(scope.path.segments().last())?.parse().ok()?;
+        // A mail server may route `user%other.com@example.com` or a quoted name to the other domain.
+        let is_local = !address.user().contains(['%', '!', '@', '"']);
+        let is_allowed = self.to_domains.iter().any(|domain| domain.eq_ignore_ascii_case(address.domain()));
+        (is_local && is_allowed).then_some(address)
     }
 
     /// Succeeds if the server takes the message for at least one recipient.
     pub(super) async fn send(&self, message: Message<'_>) -> Result<Option<Remainder>, SendError> {
+        let is_personal = message.0[0].recipient.is_some();
         let mail =
             self.compose(message).map_err(|error| SendError::new(format!("compose the e-mail: {error}")))?;
         let (to, mail) = (mail.envelope().to(), mail.formatted());
         let remainder = Remainder { refused: self.submit(to, &mail).await?, mail };
-        if remainder.refused.len() == to.len() {
-            return Err(SendError::new(format!(
-                "every recipient is refused: {}",
-                recipients(&remainder.refused)
-            )));
+        // One user's full or closed mailbox must not hold up the mail of the others.
+        let is_deferred = is_personal && remainder.refused.iter().all(|(_, code)| *code < 500);
+        if remainder.refused.len() == to.len() && !is_deferred {
+            let problem = format!("every recipient is refused: {}", recipients(&remainder.refused));
+            return Err(SendError { is_refusal: is_personal, ..SendError::new(problem) });
         }
         Ok((!remainder.refused.is_empty()).then_some(remainder))
     }
@@ -124,8 +145,9 @@ impl Mailer {
             .message_id(Some(format!("<{}@{}>", message.id(), self.from.email.domain())))
             .raw_header(automatic)
             .header(ContentType::TEXT_PLAIN);
-        for to in &self.to {
-            mail = mail.to(to.clone());
+        let own = message.0[0].recipient.clone();
+        for to in own.map_or_else(|| self.to.clone(), |address| vec![address.into()]) {
+            mail = mail.to(to);
         }
         mail.body(message.text())
     }

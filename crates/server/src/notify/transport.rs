@@ -80,6 +80,7 @@ impl Transport {
     pub(super) fn max_group(&self, group: Option<bool>) -> usize {
         match (self, group) {
             (Self::PagerDuty { .. }, _) | (Self::Webhook(..), None) | (_, Some(false)) => 1,
+            (Self::Email(mailer), _) if mailer.is_personal() => 1,
             (Self::Slack(_), _) => 20,
             (Self::Webhook(..) | Self::Email(_), _) => 100,
         }
