@@ -318,6 +318,7 @@ mod tests {
             RowKey::Book(BookKey::CapCounter(((ScopeId(1), ResourceId(2)), 3, 4))),
             RowKey::Book(BookKey::Meterer(1)),
             RowKey::Book(BookKey::Issuer((1, (ScopeId(2), ResourceId(3))))),
+            RowKey::Book(BookKey::Overdraft(1)),
             RowKey::Hold(1),
             RowKey::Hold(1 << 40),
             RowKey::Hold(u64::MAX),

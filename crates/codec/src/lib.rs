@@ -34,6 +34,7 @@ pub mod keys;
 pub mod local;
 mod mask;
 pub mod number;
+pub mod overdraft;
 pub mod packed;
 pub mod plan;
 pub mod policy;

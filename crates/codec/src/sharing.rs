@@ -8,7 +8,7 @@ use quorate_ledger::{HoldId, ScopeId};
 use quorate_proto::v1;
 
 use super::hold::{decode_tags, encode_tags};
-use super::{Corrupt, required};
+use super::{Corrupt, overdraft, required};
 
 const WHAT: &str = "a waiter";
 
@@ -35,6 +35,7 @@ pub(super) fn encode_request(hold_id: HoldId, actor: &str, terms: &WaitTerms) ->
         labels,
         booking_id: terms.draw.map_or(0, |draw| draw.booking),
         drawn_lines: terms.draw.map_or(0, |draw| draw.lines),
+        overdraft: terms.overdraft.as_deref().map(|terms| overdraft::encode_queued(terms).into()),
     }
 }
 
@@ -52,6 +53,7 @@ pub(super) fn decode_terms(message: &v1::Queued) -> Result<WaitTerms, Corrupt> {
         acknowledge_within_ms: message.acknowledge_within_ms,
         draw: (message.booking_id > 0)
             .then_some(Draw { booking: message.booking_id, lines: message.drawn_lines }),
+        overdraft: message.overdraft.as_deref().map(overdraft::decode_queued).transpose()?,
         tags: decode_tags(WHAT, &origin.job, &origin.consumer, message.labels.clone())?,
     })
 }

@@ -68,7 +68,7 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
         Granted::Done => (Message::Done(storage::verdict::Done {}), 0),
     };
     let Details { granted, warnings, parts } = grant.details();
-    let Charging { cost, charge_id, returned } = grant.charging();
+    let Charging { cost, charge_id, returned, overdraft } = grant.charging();
     let note = |note: &Note| storage::verdict::Note {
         scope: note.scope.as_ref().map(ToString::to_string).unwrap_or_default(),
         text: note.text.clone(),
@@ -83,6 +83,7 @@ fn encode_grant(grant: &Grant) -> storage::Verdict {
         charged: cost.map(number::write).unwrap_or_default(),
         charge_id: charge_id.unwrap_or(0),
         returned: returned.as_deref().map(|it| crate::charge::encode_returned(it).into()),
+        overdraft: overdraft.as_deref().map(|terms| crate::overdraft::encode(terms).into()),
         notes: grant.notes().iter().map(note).collect(),
     }
 }
@@ -119,7 +120,9 @@ fn decode_grant(message: storage::Verdict) -> Result<Grant, Corrupt> {
     let returned = message.returned.as_deref().map(crate::charge::decode_returned).transpose()?;
     let cost =
         (!message.charged.is_empty()).then(|| rejection::decode_number(&message.charged)).transpose()?;
+    let charge_id = Some(message.charge_id).filter(|id| *id > 0);
+    let overdraft = message.overdraft.as_deref().map(crate::overdraft::decode).transpose()?;
     Ok(Grant::new(what, details)
-        .with_charging(Charging { cost, charge_id: Some(message.charge_id).filter(|id| *id > 0), returned })
+        .with_charging(Charging { cost, charge_id, returned, overdraft })
         .with_notes(message.notes.into_iter().map(note).collect::<Result<_, Corrupt>>()?))
 }

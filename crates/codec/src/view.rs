@@ -238,6 +238,7 @@ pub fn live_hold(state: &State, live: &PackedHold) -> v1::Hold {
         run_ms: 0,
         alternative: job_terms.alternative.into(),
         unacknowledged: job_terms.acknowledge_by.is_some(),
+        overdraft: state.overdraft(live.id).map(|terms| crate::overdraft::encode(terms).into()),
         alternatives: Vec::new(),
     }
 }
@@ -276,6 +277,13 @@ pub fn waiter(state: &State, waiter: &Waiter) -> v1::Hold {
         deadline_ms: waiter.terms.deadline,
         lasting: waiter.terms.flags.lasting,
         defer_cost: waiter.terms.flags.defer_cost,
+        overdraft: waiter.terms.overdraft.as_ref().map(|terms| {
+            v1::Overdraft {
+                minimums: crate::overdraft::encode_amounts(&terms.minimums),
+                ..Default::default()
+            }
+            .into()
+        }),
         ..Default::default()
     }
 }

@@ -132,6 +132,7 @@ export interface components {
       ends_at?: string;
       name: string;
       hold_ended: boolean;
+      overdraft?: components["schemas"]["Overdraft"];
       notes: string[];
     };
     Alternative: {
@@ -673,6 +674,7 @@ export interface components {
       estimated: boolean;
       cost: string;
       report_budget: boolean;
+      optional_resources: string[];
       key: string;
       hold_key: string;
       hold_name: string;
@@ -749,6 +751,7 @@ export interface components {
       used_at?: string;
       estimated: boolean;
       cost: string;
+      optional_resources: string[];
       key: string;
     };
     ConsumeResponse: {
@@ -1485,6 +1488,7 @@ export interface components {
       unacknowledged: boolean;
       alternatives: components["schemas"]["HoldAlternative"][];
       name: string;
+      overdraft?: components["schemas"]["Overdraft"];
       key: string;
     };
     HoldAfter: {
@@ -1955,6 +1959,16 @@ export interface components {
       resolved: boolean;
       notice?: components["schemas"]["AlertNotice"];
     };
+    Overdraft: {
+      minimums: {
+        [key: string]: string;
+      };
+      covered: {
+        [key: string]: string;
+      };
+      /** @enum {string} */
+      pricing?: "unpriced" | "list_prices" | "reported_cost";
+    };
     OverrideQuotaRequest: {
       request_id: string;
       scope: string;
@@ -2244,6 +2258,15 @@ export interface components {
       name: string;
       booking_id: number;
       drawn_lines: number;
+      overdraft?: components["schemas"]["QueuedOverdraft"];
+    };
+    QueuedOverdraft: {
+      minimums: {
+        [key: string]: string;
+      };
+      cost: string;
+      minimum_cost: string;
+      optional_resources: string[];
     };
     Quota: {
       id: string;
@@ -2911,7 +2934,7 @@ export interface components {
       request_id: string;
       lines: components["schemas"]["Line"][];
       /** @enum {string} */
-      mode?: "strict" | "partial" | "check" | "force";
+      mode?: "strict" | "partial" | "check" | "force" | "overdraft";
       commit: boolean;
       ttl_ms?: number;
       job: string;
@@ -2935,6 +2958,8 @@ export interface components {
       acknowledge_within_ms?: number;
       name: string;
       report_budget: boolean;
+      minimum_cost: string;
+      optional_resources: string[];
       if_unchanged?: components["schemas"]["HoldCondition"];
     };
     ReserveResponse: {
@@ -2954,6 +2979,7 @@ export interface components {
       held_cost: string;
       alternative: number;
       remaining_budget: string;
+      overdraft?: components["schemas"]["Overdraft"];
       hold_ended: boolean;
       notes: string[];
       charge_id: number;
@@ -2981,6 +3007,7 @@ export interface components {
       lease: boolean;
       terms?: components["schemas"]["JobTerms"];
       name: string;
+      overdraft?: components["schemas"]["Overdraft"];
     };
     ResetQuotaRequest: {
       request_id: string;
@@ -3883,6 +3910,7 @@ export type MoveScopeRequest = components["schemas"]["MoveScopeRequest"];
 export type NodeStatus = components["schemas"]["NodeStatus"];
 export type NoticeWithdrawn = components["schemas"]["NoticeWithdrawn"];
 export type Notification = components["schemas"]["Notification"];
+export type Overdraft = components["schemas"]["Overdraft"];
 export type OverrideQuotaRequest = components["schemas"]["OverrideQuotaRequest"];
 export type OverrideSwitched = components["schemas"]["OverrideSwitched"];
 export type Overrun = components["schemas"]["Overrun"];
@@ -3914,6 +3942,7 @@ export type PutTemplateRequest = components["schemas"]["PutTemplateRequest"];
 export type QueueCursor = components["schemas"]["QueueCursor"];
 export type QueueScanned = components["schemas"]["QueueScanned"];
 export type Queued = components["schemas"]["Queued"];
+export type QueuedOverdraft = components["schemas"]["QueuedOverdraft"];
 export type Quota = components["schemas"]["Quota"];
 export type QuotaAnalytics = components["schemas"]["QuotaAnalytics"];
 export type QuotaAssignment = components["schemas"]["QuotaAssignment"];

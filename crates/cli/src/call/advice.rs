@@ -63,7 +63,9 @@ pub(crate) fn questions<'a>(
 pub(crate) fn questions_of(request: &v1::ReserveRequest, has_waited: bool) -> Vec<v1::GetStandingRequest> {
     let is_plain = request.mode() != v1::Mode::Partial && !request.preemptible && request.booking_id == 0;
     let lines = request.lines.iter().filter(|_| is_plain);
-    questions(lines.map(|it| [&*it.scope, &*it.resource, &*it.amount]), &request.labels, has_waited)
+    let needed = lines
+        .map(|it| [&it.scope, &it.resource, if it.minimum.is_empty() { &it.amount } else { &it.minimum }]);
+    questions(needed.map(|texts| texts.map(String::as_str)), &request.labels, has_waited)
 }
 
 /// Only the denial knows the cost of all lines together, with a markup and a run time.

@@ -13,6 +13,7 @@ pub(crate) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
         Body::Queued(queued) => {
             let mut words = scheduling_words(queued.priority, queued.preemptible, queued.confirm_release);
             words.extend(flag_words(queued.lasting, queued.defer_cost));
+            words.extend(queued.overdraft.as_ref().map(|_| "overdraft mode".to_owned()));
             words.extend(job_words(0, queued.run_ms(), queued.acknowledge_within_ms.is_some()));
             words.extend((queued.booking_id > 0).then(|| format!("on booking {}", queued.booking_id)));
             words.extend((!queued.name.is_empty()).then(|| format!("name {}", queued.name)));
@@ -97,6 +98,7 @@ pub(crate) fn happened(event: &v1::Event, body: &Body) -> Option<String> {
 pub(crate) fn of_grant(event: &v1::Event, reserved: &v1::Reserved) -> String {
     let mut words = scheduling_words(reserved.priority, reserved.preemptible, reserved.confirm_release);
     words.extend(flag_words(reserved.lasting, reserved.defer_cost));
+    words.extend(reserved.overdraft.as_ref().map(|_| "overdraft mode".to_owned()));
     words.extend(reserved.lease.then(|| "lease".to_owned()));
     words.extend(reserved.terms.as_ref().map(terms_words).unwrap_or_default());
     if let Some(queued_at_ms) = reserved.queued_at_ms {

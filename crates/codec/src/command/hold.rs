@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use quorate_ledger::command::{
     Action, Commit, CommitActual, HoldAmount, HoldChange, HoldRef, JobRequest, Line, Mode, Precondition,
-    Reclaim, ReportLease, Reserve, Settlement,
+    Reclaim, ReportLease, Reserve, Settlement, check_optional,
 };
 use quorate_ledger::hold::{HoldFlags, Tags};
 use quorate_ledger::pool::Scheduling;
@@ -12,6 +12,7 @@ use quorate_ledger::{HoldId, Malformed, Name, Path};
 use quorate_proto::v1;
 
 use super::{Message, encode_labels, labels};
+use crate::overdraft::{decode_optional, encode_optional};
 use crate::{idempotency, number, sharing};
 
 /// Most holders that a denial names per blocking quota.
@@ -46,7 +47,12 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Action, Malformed> 
     if message.booking_id != 0 {
         reserve = reserve.drawing_on(message.booking_id)?;
     }
-    with_cost(Action::Reserve(reserve), &message.cost)
+    let Action::Reserve(reserve) = with_cost(Action::Reserve(reserve), &message.cost)? else {
+        unreachable!("a cost keeps the kind of its action")
+    };
+    let minimum = Some(&message.minimum_cost).filter(|text| !text.is_empty());
+    let minimum = minimum.map(|text| number::parse("minimum_cost", text)).transpose()?;
+    reserve.with_overdraft_terms(minimum, decode_optional(&message.optional_resources)?).map(Action::Reserve)
 }
 
 fn asked_lines(prefix: &str, lines: &[v1::Line]) -> Result<Vec<Line>, Malformed> {
@@ -157,6 +163,8 @@ pub(super) fn encode_reserve(command: &Reserve) -> v1::ReserveRequest {
         defer_cost: command.flags.defer_cost,
         lease: command.flags.lease,
         cost: encode_cost(command.cost.as_deref()),
+        minimum_cost: encode_cost(command.minimum_cost.as_deref()),
+        optional_resources: encode_optional(&command.optional),
         job: text(tags.and_then(|tags| tags.job.as_ref())),
         consumer: text(tags.and_then(|tags| tags.consumer.as_ref())),
         labels: tags.map(|tags| encode_labels(&tags.labels)).unwrap_or_default(),
@@ -169,6 +177,7 @@ pub(super) fn encode_mode(mode: Mode) -> i32 {
         Mode::Strict => v1::Mode::Unspecified,
         Mode::Partial => v1::Mode::Partial,
         Mode::Force => v1::Mode::Force,
+        Mode::Overdraft => v1::Mode::Overdraft,
     }
     .into()
 }
@@ -178,6 +187,7 @@ pub(super) fn mode(message: i32) -> Result<Mode, Malformed> {
         Ok(v1::Mode::Unspecified | v1::Mode::Strict) => Ok(Mode::Strict),
         Ok(v1::Mode::Partial) => Ok(Mode::Partial),
         Ok(v1::Mode::Force) => Ok(Mode::Force),
+        Ok(v1::Mode::Overdraft) => Ok(Mode::Overdraft),
         Ok(v1::Mode::Check) => Err(Malformed::new(
             "mode",
             "is CHECK, which is for calls on their own, not for batches and streams",
@@ -192,6 +202,12 @@ pub(super) fn commit(message: v1::CommitRequest) -> Result<Action, Malformed> {
     }
     if !message.labels.is_empty() {
         return Err(Malformed::new("labels", "are for a commit of actual use: set actual (--actual)"));
+    }
+    if !message.optional_resources.is_empty() {
+        return Err(Malformed::new(
+            "optional_resources",
+            "are for a commit of actual use: set actual (--actual)",
+        ));
     }
     if message.estimated || !message.cost.is_empty() {
         let field = if message.estimated { "estimated" } else { "cost" };
@@ -210,7 +226,12 @@ fn actual(message: v1::CommitRequest) -> Result<Action, Malformed> {
     }
     let mut command = CommitActual::new(lines(&message.lines)?, labels("labels", message.labels)?)?;
     command.is_estimate = message.estimated;
+    command.optional = optional_of(&message.optional_resources, &command.lines)?;
     with_cost(settle(message.hold_id, Settlement::Actual(Box::new(command))), &message.cost)
+}
+
+pub(super) fn optional_of(resources: &[String], lines: &[HoldAmount]) -> Result<Vec<Name>, Malformed> {
+    check_optional(decode_optional(resources)?, lines.iter().map(|line| &line.resource))
 }
 
 pub(super) fn release(message: &v1::ReleaseRequest) -> Result<Action, Malformed> {
@@ -259,6 +280,7 @@ pub(super) fn encode_settlement(hold: &HoldRef, settlement: &Settlement) -> Mess
             estimated: actual.is_estimate,
             cost: encode_cost(actual.cost.as_deref()),
             labels: encode_labels(&actual.labels),
+            optional_resources: encode_optional(&actual.optional),
             ..Default::default()
         }),
         Settlement::Release(_) => {

@@ -26,7 +26,8 @@ pub(super) const RESERVE: u32 = 16;
 #[inline]
 pub(crate) fn plain_reserve(command: &Command) -> Option<&Reserve> {
     let Action::Reserve(reserve) = &command.action else { return None };
-    (reserve.job.is_none() && !reserve.is_scheduled() && command.if_unchanged.is_none()).then_some(reserve)
+    let is_plain = reserve.job.is_none() && !reserve.is_scheduled() && reserve.mode != Mode::Overdraft;
+    (is_plain && command.if_unchanged.is_none()).then_some(reserve)
 }
 
 /// The fields of the `BatchCommand` with a reservation, canonical.

@@ -22,6 +22,7 @@ pub(super) fn consume(message: v1::ConsumeRequest) -> Result<Action, Malformed> 
     let tags = Tags::new(&message.job, &message.consumer, labels("labels", message.labels)?)?;
     let mut command = Consume::new(lines(&message.lines)?, tags, message.force)?;
     (command.used_at, command.is_estimate) = (time(message.used_at_ms), message.estimated);
+    command.optional = super::hold::optional_of(&message.optional_resources, &command.lines)?;
     with_cost(Action::Consume(command), &message.cost)
 }
 
@@ -36,6 +37,7 @@ pub(super) fn encode_consume(command: &Consume) -> v1::ConsumeRequest {
         used_at_ms: command.used_at.unwrap_or_default(),
         estimated: command.is_estimate,
         cost: encode_cost(command.cost.as_deref()),
+        optional_resources: crate::overdraft::encode_optional(&command.optional),
         ..Default::default()
     }
 }

@@ -35,6 +35,7 @@ pub struct Filter {
     to_ms: u64,
     /// 0 is any.
     hold_id: u64,
+    ends_wait: bool,
 }
 
 impl Filter {
@@ -44,8 +45,18 @@ impl Filter {
     }
 
     fn decode_message(message: v1::EventFilter) -> Result<Self, Malformed> {
-        let v1::EventFilter { scope, resource, kinds, actor, request_id, from_ms, to_ms, hold_id, principal } =
-            message;
+        let v1::EventFilter {
+            scope,
+            resource,
+            kinds,
+            actor,
+            request_id,
+            from_ms,
+            to_ms,
+            hold_id,
+            principal,
+            ends_wait,
+        } = message;
         let scope = said(&scope).map(|scope| command::path("filter.scope", scope)).transpose()?;
         let resource = said(&resource).map(|name| command::name("filter.resource", name)).transpose()?;
         let known = |(position, given): (usize, &String)| {
@@ -66,7 +77,7 @@ impl Filter {
             let problem = format!("is {to_ms}, not after from_ms, which is {from_ms}");
             return Err(Malformed::new("filter.to_ms", problem));
         }
-        Ok(Self { scope, resource, kinds, actor, request_id, from_ms, to_ms, hold_id, principal })
+        Ok(Self { scope, resource, kinds, actor, request_id, from_ms, to_ms, hold_id, principal, ends_wait })
     }
 
     /// The subtree that is wanted; `None` for everything.
@@ -105,6 +116,7 @@ impl Filter {
         // The cheap questions first.
         event.log_time_ms >= self.from_ms
             && (self.to_ms == 0 || event.log_time_ms < self.to_ms)
+            && (!self.ends_wait || ends_wait(event))
             && is(&self.actor, requester(event))
             && is(&self.principal, &event.principal)
             && is(&self.request_id, &event.request_id)
@@ -134,6 +146,13 @@ impl Filter {
             })
         };
         self.resource.as_ref().is_none_or(names_resource) && self.scope.as_ref().is_none_or(names_scope)
+    }
+}
+
+fn ends_wait(event: &v1::Event) -> bool {
+    match &event.body {
+        Some(Body::Reserved(reserved)) => reserved.queued_at_ms.is_some(),
+        body => matches!(body, Some(Body::Dequeued(_))),
     }
 }
 

@@ -11,7 +11,7 @@ use quorate_proto::v1;
 use super::{Decimals, Message, WHAT, decode_amount};
 use crate::command::{name, path};
 use crate::hold::{decode_tags, encode_tags};
-use crate::{Corrupt, number, rejection, required, sharing};
+use crate::{Corrupt, number, overdraft, rejection, required, sharing};
 
 pub(super) fn encode(body: &Body, details: &EventDetails) -> Message {
     match body {
@@ -126,6 +126,7 @@ fn encode_reserved(reserved: &Reserved, details: &EventDetails) -> v1::Reserved 
         lease,
         terms: details.job.as_ref().and_then(sharing::encode_job),
         name: details.name.as_deref().unwrap_or_default().to_owned(),
+        overdraft: details.overdraft.as_deref().map(|terms| overdraft::encode(terms).into()),
         queued_at_ms: queued.map(|(time, _)| *time),
         actor: queued.map(|(_, actor)| actor.to_string()).unwrap_or_default(),
     }
@@ -140,6 +141,7 @@ pub(super) fn decode_terms(message: &Message, details: &mut EventDetails) -> Res
             details.flags = HoldFlags { lasting, defer_cost, lease };
             details.scheduling = Scheduling { priority, preemptible, confirm_release };
             details.name = sharing::decode_name(&reserved.name);
+            details.overdraft = reserved.overdraft.as_deref().map(overdraft::decode).transpose()?;
             details.queued = reserved.queued_at_ms.map(|time| (time, reserved.actor.as_str().into()));
             reserved.terms
         }

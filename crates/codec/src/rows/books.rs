@@ -14,7 +14,7 @@ use super::WHAT;
 use crate::charge::{self, decode_sum, each, encode_line, encode_sum};
 use crate::rejection::decode_path;
 use crate::timing::{decode_zone, encode_zone};
-use crate::{Corrupt, array, cost, invoice, number, required};
+use crate::{Corrupt, array, cost, invoice, number, overdraft, required};
 
 /// The kind of a row, and the parts of its key in their order: a hold or a revision, a scope, and a resource or a month.
 pub(crate) fn key_parts(key: BookKey) -> (u8, u64, u32, u32) {
@@ -31,6 +31,7 @@ pub(crate) fn key_parts(key: BookKey) -> (u8, u64, u32, u32) {
         BookKey::Markup(hold) => (10, hold, 0, 0),
         BookKey::Meterer(hold) => (12, hold, 0, 0),
         BookKey::Issuer((number, (scope, resource))) => (13, number.into(), scope.0, resource.0),
+        BookKey::Overdraft(hold) => (14, hold, 0, 0),
         BookKey::CapCounter(((scope, resource), cap, _)) => (11, cap, scope.0, resource.0),
     }
 }
@@ -90,6 +91,7 @@ pub(super) fn encode(row: &BookRow) -> storage::BookRow {
         BookRow::Markup(_, percent) => Message::Markup(number::write(*percent)),
         BookRow::Meterer(_, scope) => Message::Meterer(stored::Meterer { scope_id: scope.map(|it| it.0) }),
         BookRow::Issuer(_, scope) => Message::IssuerScopeId(scope.0),
+        BookRow::Overdraft(_, terms) => Message::Overdraft(overdraft::encode(terms)),
         BookRow::CapCounter((.., slot), it) => Message::CapCounter(stored::CapCounter {
             slot: *slot,
             value: it.value.to_string(),
@@ -158,6 +160,7 @@ pub(super) fn decode(row: storage::BookRow) -> Result<BookRow, Corrupt> {
         }
         Message::Markup(percent) => BookRow::Markup(row.id, cost::decode_number(&percent)?),
         Message::Meterer(it) => BookRow::Meterer(row.id, it.scope_id.map(ScopeId)),
+        Message::Overdraft(terms) => BookRow::Overdraft(row.id, overdraft::decode(&terms)?),
         Message::IssuerScopeId(grant) => {
             let number =
                 u32::try_from(row.id).map_err(|_| Corrupt::new(WHAT, "a credit's number is too large"))?;

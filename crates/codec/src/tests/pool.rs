@@ -55,6 +55,12 @@ fn terms() -> WaitTerms {
         run_ms: Some(7),
         acknowledge_within_ms: Some(6),
         draw: Some(Draw { booking: 5, lines: 4 }),
+        overdraft: Some(Arc::new(quorate_ledger::hold::QueuedOverdraft {
+            minimums: [(quorate_ledger::Name::parse("tokens").unwrap(), 3.into())].into(),
+            cost: Some(2.into()),
+            minimum_cost: Some(1.into()),
+            optional: vec![quorate_ledger::Name::parse("api_calls").unwrap()],
+        })),
     }
 }
 

@@ -117,7 +117,9 @@ fn first_hold_of(key: RowKey) -> Option<HoldId> {
     match key {
         RowKey::Hold(id) | RowKey::HoldKey(id) => Some(*keys::holds_beside(id).start()),
         RowKey::Billing(id)
-        | RowKey::Book(BookKey::Claims(id) | BookKey::Markup(id) | BookKey::Meterer(id)) => Some(id),
+        | RowKey::Book(
+            BookKey::Claims(id) | BookKey::Markup(id) | BookKey::Meterer(id) | BookKey::Overdraft(id),
+        ) => Some(id),
         _ => None,
     }
 }

@@ -6,7 +6,7 @@ use quorate_base::reason;
 
 use super::Recorder;
 use crate::automation::{Assignment, Named, Source};
-use crate::command::{Action, CreateScope, DeleteQuota, MAX_LINES, Reserve};
+use crate::command::{Action, Consume, CreateScope, DeleteQuota, MAX_LINES, Reserve};
 use crate::decide::quota::{automatic, exceptions};
 use crate::event::{AutomationEvent, RuleApplied};
 use crate::{
@@ -168,14 +168,14 @@ impl Recorder<'_> {
         }
         let (mut missing, mut resources) = (BTreeSet::new(), BTreeSet::new());
         for command in batch.commands() {
-            let lines = match &command.action {
-                Action::Consume(consume) => &consume.lines,
+            let Consume { lines, optional, .. } = match &command.action {
+                Action::Consume(consume) => consume,
                 Action::Refund(_) => continue,
                 _ => return Ok(false),
             };
             for line in lines.iter().filter(|line| self.state.scope_at(&line.scope).is_none()) {
                 missing.insert(&line.scope);
-                resources.insert(&line.resource);
+                resources.extend(Some(&line.resource).filter(|name| !optional.contains(name)));
             }
         }
         Ok((1..=MAX_LINES).contains(&missing.len()) && self.create_all(missing, resources)?)
@@ -184,12 +184,15 @@ impl Recorder<'_> {
     /// Makes the `missing` scopes of a reserve or a spend with their quotas, all or none, and says whether it did.
     #[cold]
     pub(crate) fn auto_create(&mut self, action: &Action, missing: &[Path]) -> Result<bool, Rejection> {
-        let resources: BTreeSet<&Name> = match action {
+        let (mut resources, optional): (BTreeSet<&Name>, _) = match action {
             _ if self.state.automation.rules.is_empty() => return Ok(false),
-            Action::Reserve(it) => it.choices().flatten().map(|line| &line.resource).collect(),
-            Action::Consume(consume) => consume.lines.iter().map(|line| &line.resource).collect(),
+            Action::Reserve(it) => {
+                (it.choices().flatten().map(|line| &line.resource).collect(), &it.optional)
+            }
+            Action::Consume(it) => (it.lines.iter().map(|line| &line.resource).collect(), &it.optional),
             _ => return Ok(false),
         };
+        resources.retain(|name| !optional.contains(name));
         if let Action::Reserve(Reserve { booking: Some(id), wait_ms, .. }) = action {
             let has_rule = |path| self.state.auto_create_cap(path).is_some();
             if !self.state.has(rules::BOOKED_AUTO_CREATE) || !missing.iter().all(has_rule) {

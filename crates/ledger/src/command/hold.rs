@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
-use super::{JobRequest, check_duration};
+use super::{JobRequest, check_duration, check_overdraft};
 use crate::hold::{BookingId, HoldFlags, Tags};
 use crate::pool::Scheduling;
 use crate::value::{MAX_AMOUNT, check_text};
@@ -24,6 +24,8 @@ pub enum Mode {
     Partial,
     /// Over the limits if need be; recorded as forced.
     Force,
+    /// Everything, even over the limits, if the minimums fit; or nothing.
+    Overdraft,
 }
 
 /// Takes lines at every scope of their paths.
@@ -41,6 +43,10 @@ pub struct Reserve {
     pub tags: Option<Arc<Tags>>,
     pub flags: HoldFlags,
     pub cost: Option<Box<Decimal>>,
+    /// In the overdraft mode, if it is less than `cost`.
+    pub minimum_cost: Option<Box<Decimal>>,
+    /// In the overdraft mode: the resources whose lines count only under a quota.
+    pub optional: Vec<Name>,
     pub job: Option<Box<JobRequest>>,
     pub scheduling: Scheduling,
     /// How long it may wait in the queue.
@@ -58,7 +64,7 @@ pub struct Line {
     pub resource: Name,
     /// How much; over 0, at most 10^18.
     pub amount: Decimal,
-    /// The least to be granted, of a partial reservation; the whole amount when absent.
+    /// The least that must fit, in the partial or the overdraft mode; the whole amount when absent.
     pub minimum: Option<Decimal>,
     /// The sequence the quota of this line must have.
     pub if_sequence: Option<u64>,
@@ -96,8 +102,8 @@ impl Reserve {
             }
             let Some(minimum) = line.minimum else { continue };
             let malformed = |problem: &str| Err(Malformed::new(field("minimum"), problem));
-            if mode != Mode::Partial {
-                return malformed("is for reservations of mode PARTIAL");
+            if !matches!(mode, Mode::Partial | Mode::Overdraft) {
+                return malformed("is for reservations of mode PARTIAL or OVERDRAFT");
             }
             if let Err(problem) = check_amount(minimum) {
                 return malformed(problem);
@@ -111,6 +117,9 @@ impl Reserve {
             if commit {
                 return Err(Malformed::new("ttl_ms", "is for holds; what is committed does not expire"));
             }
+        }
+        if mode == Mode::Overdraft {
+            check_overdraft(&lines, ttl_ms)?;
         }
         // Most ask for whole numbers, which are written in one way only.
         if lines.iter().any(|line| line.amount.scale() > 0 || line.minimum.is_some()) {
@@ -130,6 +139,8 @@ impl Reserve {
             tags,
             flags: HoldFlags::default(),
             cost: None,
+            minimum_cost: None,
+            optional: Vec::new(),
             job: None,
             scheduling: Scheduling::default(),
             wait_ms: None,
@@ -148,7 +159,8 @@ impl Reserve {
         }
         if let Some(wait_ms) = wait_ms {
             check_duration("wait_ms", wait_ms)?;
-            if self.mode != Mode::Strict || self.lines.iter().any(|line| line.if_sequence.is_some()) {
+            let is_conditional = self.lines.iter().any(|line| line.if_sequence.is_some());
+            if matches!(self.mode, Mode::Partial | Mode::Force) || is_conditional {
                 let problem = "is for a reservation that is not partial, forced or conditional";
                 return Err(Malformed::new("wait_ms", problem));
             }
@@ -174,6 +186,11 @@ impl Reserve {
 
     pub(crate) fn drop_sequences(&mut self) {
         Arc::make_mut(&mut self.lines).iter_mut().for_each(|line| line.if_sequence = None);
+    }
+
+    /// Keeps some of its lines, which must not be none.
+    pub(crate) fn with_lines(&self, lines: &[Line]) -> Self {
+        Self { lines: lines.into(), ..self.clone() }
     }
 
     /// Asks for no more than a partial grant gave each line.

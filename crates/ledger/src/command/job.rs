@@ -49,7 +49,9 @@ impl Reserve {
             if self.mode != Mode::Strict
                 || lines.iter().chain(self.lines()).any(|it| it.if_sequence.is_some())
             {
-                return Err(malformed("is for a reservation that is not partial, forced or conditional"));
+                return Err(malformed(
+                    "is for a reservation that is not partial, forced, conditional or an overdraft",
+                ));
             }
             // One set of permissions and one place in the queue then serve all.
             if scopes(lines) != scopes(self.lines()) {

@@ -39,8 +39,8 @@ impl Reserve {
         if self.lines().len() > 1 {
             return Err(Malformed::new("lines", "must be a single line: a lease is a slice of one budget"));
         }
-        if self.commit || self.mode == Mode::Force || self.flags.any() {
-            let problem = "does not go with commit, force, lasting or a deferred cost";
+        if self.commit || matches!(self.mode, Mode::Force | Mode::Overdraft) || self.flags.any() {
+            let problem = "does not go with commit, force, an overdraft, lasting or a deferred cost";
             return Err(Malformed::new("lease", problem));
         }
         check_ttl(self.ttl_ms.ok_or_else(|| Malformed::new("ttl_ms", "is missing; a lease needs one"))?)?;

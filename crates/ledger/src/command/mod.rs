@@ -14,6 +14,7 @@ mod invoice;
 mod job;
 mod keys;
 mod lease;
+mod overdraft;
 mod plan;
 mod policy;
 mod precondition;
@@ -30,8 +31,8 @@ use crate::Malformed;
 
 pub use self::{
     access::*, action::*, audit::*, automation::*, batch::*, booking::*, credit::*, hold::*, increase::*,
-    invoice::*, job::*, keys::*, lease::*, plan::*, policy::*, precondition::*, request::*, resource::*,
-    settlement::*, spend::*, template::*, tree::*, upgrade::*,
+    invoice::*, job::*, keys::*, lease::*, overdraft::*, plan::*, policy::*, precondition::*, request::*,
+    resource::*, settlement::*, spend::*, template::*, tree::*, upgrade::*,
 };
 
 /// Most characters of a reason.

@@ -27,7 +27,8 @@ impl Action {
                 return Err(malformed("does not go with alternatives or a run time"));
             }
             Self::Reserve(it)
-                if !it.commit && it.mode != Mode::Partial && !it.flags.any() && !it.is_scheduled() =>
+                if it.mode == Mode::Overdraft
+                    || !it.commit && it.mode != Mode::Partial && !it.flags.any() && !it.is_scheduled() =>
             {
                 (it.lines().iter().map(|it| (it.scope.clone(), it.resource.clone())).collect(), &mut it.cost)
             }
@@ -35,8 +36,8 @@ impl Action {
             Self::Settle(_, Settlement::Actual(it)) => (places(&it.lines), &mut it.cost),
             _ => {
                 return Err(malformed(
-                    "is for a spend, a commit of actual use, or a plain hold: not one that is partial, committed, \
-                     booked, waiting, preemptible or a lease",
+                    "is for a spend, a commit of actual use, an overdraft or a plain hold: not one that is partial, \
+                     committed, booked, waiting, preemptible or a lease",
                 ));
             }
         };

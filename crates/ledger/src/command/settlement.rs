@@ -9,7 +9,7 @@ use super::{
     check_lines, check_lines_by,
 };
 use crate::retry::{Key, check_key};
-use crate::{HoldId, Labels, Malformed, Path};
+use crate::{HoldId, Labels, Malformed, Name, Path};
 
 /// How a command finds its hold.
 #[derive(Debug, Clone, PartialEq, Eq)]
@@ -141,6 +141,8 @@ pub struct CommitActual {
     pub labels: Labels,
     pub is_estimate: bool,
     pub cost: Option<Box<Decimal>>,
+    /// The resources whose lines count only under a quota.
+    pub optional: Vec<Name>,
 }
 
 impl CommitActual {
@@ -151,6 +153,7 @@ impl CommitActual {
             labels,
             is_estimate: false,
             cost: None,
+            optional: Vec::new(),
         })
     }
 }

@@ -22,6 +22,8 @@ pub struct Consume {
     pub used_at: Option<LogTime>,
     pub is_estimate: bool,
     pub cost: Option<Box<Decimal>>,
+    /// The resources whose lines count only under a quota.
+    pub optional: Vec<Name>,
 }
 
 impl Consume {
@@ -34,6 +36,7 @@ impl Consume {
             used_at: None,
             is_estimate: false,
             cost: None,
+            optional: Vec::new(),
         })
     }
 }

@@ -7,7 +7,7 @@ use quorate_base::reason;
 use super::admission::charge::{Admission, Change};
 use super::admission::overflow::uncountable;
 use super::admission::{self, Step};
-use super::lines::{Found, find_lines_of_kind};
+use super::lines::{Found, counted, find_lines_of_kind, is_counted};
 use super::settle::closed;
 use super::spend::{basis, changes, spend};
 use super::{Context, Decided, lease, reported};
@@ -50,8 +50,15 @@ pub(crate) fn commit(cx: Context<'_>, id: HoldId, command: &CommitActual) -> Dec
     }
     let held = call.tags.as_deref().cloned().unwrap_or_default();
     let tags = Arc::new(Tags { labels: held.labels.overlaid(&command.labels), ..held });
-    let reported =
-        reported::add_line(cx, &mut lines, command.cost.as_deref(), Some(&tags), Some(id), cx.now)?;
+    let reported = reported::add_line(
+        cx,
+        &mut lines,
+        command.cost.as_deref(),
+        Some(&tags),
+        &command.optional,
+        Some(id),
+        cx.now,
+    )?;
     if let Some(hold) = live.filter(|_| state.holds.unsettled.get(id).is_some()) {
         deduct_foreign_commits(cx, hold, &mut lines, reported.is_none().then_some(&tags.labels));
     }
@@ -128,12 +135,13 @@ fn charged_lines<'a>(
     id: HoldId,
     command: &CommitActual,
 ) -> Result<Vec<Found<'a>>, Rejection> {
-    let differs = |path: &_| command.lines.iter().any(|line| line.scope != *path);
-    let Some(path) = state.sole_scope_of(id).filter(|path| differs(*path)) else {
-        return find_lines_of_kind(state, &command.lines, ResourceKind::Budget);
+    let (sole, optional) = (state.sole_scope_of(id), &command.optional);
+    let counts = |line: &HoldAmount| is_counted(state, optional, sole.unwrap_or(&line.scope), &line.resource);
+    let asked = counted(&command.lines, optional, counts);
+    let Some(path) = sole.filter(|path| asked.iter().any(|line| line.scope != **path)) else {
+        return find_lines_of_kind(state, &asked, ResourceKind::Budget);
     };
-    let moved: Vec<_> =
-        command.lines.iter().map(|line| HoldAmount { scope: path.clone(), ..line.clone() }).collect();
+    let moved: Vec<_> = asked.iter().map(|line| HoldAmount { scope: path.clone(), ..line.clone() }).collect();
     let mut lines: Vec<Found<'_>> = Vec::new();
     for line in find_lines_of_kind(state, &moved, ResourceKind::Budget)? {
         match lines.iter_mut().find(|other| other.resource == line.resource) {

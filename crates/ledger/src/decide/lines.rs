@@ -1,5 +1,7 @@
 //! The lines of commands: from names to numbers, and back for events.
 
+use std::borrow::Cow;
+
 use rust_decimal::Decimal;
 
 use super::quota_name;
@@ -98,6 +100,28 @@ fn push_once<T: Clone + PartialEq>(names: &mut Vec<T>, name: &T) {
     if !names.contains(name) {
         names.push(name.clone());
     }
+}
+
+/// Whether a line counts. An optional line counts only if a scope on its path has a quota for its resource. A missing
+/// scope is reported later.
+pub(super) fn is_counted(state: &State, optional: &[Name], path: &Path, resource: &Name) -> bool {
+    let has_quota = |resource: ResourceId| {
+        let scope = state.scope_at(path);
+        scope.is_none_or(|scope| state.path_up(scope.id).any(|above| above.quota(resource).is_some()))
+    };
+    !optional.contains(resource) || state.resource_id(resource).is_some_and(has_quota)
+}
+
+/// The lines that count.
+pub(super) fn counted<'a, L: Clone>(
+    lines: &'a [L],
+    optional: &[Name],
+    counts: impl Fn(&L) -> bool,
+) -> Cow<'a, [L]> {
+    if optional.is_empty() || lines.iter().all(&counts) {
+        return Cow::Borrowed(lines);
+    }
+    lines.iter().filter(|line| counts(line)).cloned().collect()
 }
 
 /// Some scope on the path of every line must say what is allowed.

@@ -14,6 +14,7 @@ mod invoice;
 mod lease;
 pub(crate) mod legacy;
 pub(crate) mod lines;
+pub(crate) mod overdraft;
 pub(crate) mod permit;
 pub(crate) mod pool;
 pub(crate) mod price;

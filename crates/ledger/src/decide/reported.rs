@@ -5,15 +5,67 @@ use std::sync::Arc;
 use quorate_base::reason;
 use rust_decimal::Decimal;
 
+use super::admission::Step;
 use super::admission::overflow::uncountable;
 use super::lines::Found;
 use super::price::command_to_price;
 use super::{Context, legacy};
-use crate::command::Settlement;
-use crate::hold::Tags;
+use crate::command::{Mode, Reserve, Settlement};
+use crate::hold::{Pricing, Tags};
 use crate::money::{COST, Costing, Credit, CreditKind, Phase, Reported};
 use crate::outcome::precondition_failed;
-use crate::{HoldId, Labels, LogTime, Place, Rejection, ResourceKind, State, malformed, refusal, rules};
+use crate::{
+    HoldId, Labels, LogTime, Name, Place, Rejection, ResourceKind, State, malformed, refusal, rules,
+};
+
+/// Adds the line of a reservation's cost, with its minimum, unless the call pays list prices.
+#[inline]
+pub(super) fn add_estimate(
+    cx @ Context { state, .. }: Context<'_>,
+    lines: &mut Vec<Found<'_>>,
+    reserve: &Reserve,
+) -> Result<Option<Box<Reported>>, Rejection> {
+    let Some(cost) = reserve.cost.as_deref() else { return Ok(None) };
+    let is_capacity = |line: &Found<'_>| state.resource(line.resource).kind == ResourceKind::Capacity;
+    if reserve.mode != Mode::Overdraft && lines.iter().any(is_capacity) {
+        return Err(malformed("cost", "is for budgets, and a line is of a capacity"));
+    }
+    let position = lines.len();
+    let reported = add_line(cx, lines, Some(cost), reserve.tags.as_ref(), &reserve.optional, None, cx.now)?;
+    if let (Some(reported), Some(minimum), Some(line)) =
+        (&reported, &reserve.minimum_cost, lines.get_mut(position))
+        && let Some(units) = (Reported { base: **minimum, ..**reported }).units(line.amount.scale())
+    {
+        line.minimum = line.amount.clamped(units);
+    }
+    Ok(reported)
+}
+
+/// What the call of a step is charged for.
+pub(super) fn pricing(
+    cx @ Context { state, .. }: Context<'_>,
+    step: &Step<'_>,
+    lines: &[Found<'_>],
+) -> Pricing {
+    if step.reports_cost {
+        return Pricing::ReportedCost;
+    }
+    let (labels, cost) = (step.labels(), state.tree.last_resource(COST));
+    let has_price = |line: &Found<'_>| {
+        cost.is_some_and(|cost| {
+            line.resource == cost
+                || state.tariff_for(&labels).price(line.scope.id, line.resource, cost, cx.now).is_some()
+        })
+    };
+    let mut deciding = lines.iter().filter(|line| decides_pricing(state, line, step.optional));
+    if deciding.any(has_price) { Pricing::ListPrices } else { Pricing::Unpriced }
+}
+
+/// A price on an optional line, such as one of `api_calls`, must not make the tokens of a call free.
+fn decides_pricing(state: &State, line: &Found<'_>, optional: &[Name]) -> bool {
+    let resource = state.resource(line.resource);
+    resource.kind == ResourceKind::Budget && !optional.contains(&resource.name)
+}
 
 /// Adds the line of a cost, unless the call pays list prices. `hold` is the hold whose actual use the call commits.
 #[inline]
@@ -22,17 +74,15 @@ pub(super) fn add_line(
     lines: &mut Vec<Found<'_>>,
     cost: Option<&Decimal>,
     tags: Option<&Arc<Tags>>,
+    optional: &[Name],
     hold: Option<HoldId>,
     time: LogTime,
 ) -> Result<Option<Box<Reported>>, Rejection> {
     let Some(&base) = cost else { return Ok(None) };
-    if lines.iter().any(|line| state.resource(line.resource).kind == ResourceKind::Capacity) {
-        return Err(malformed("cost", "is for budgets, and a line is of a capacity"));
-    }
     let Some(resource) = state.tree.last_resource(COST) else { return Ok(None) };
     let place = (lines[0].scope.id, resource);
     let labels = Costing::labels_of(tags);
-    let call = Call { lines, labels: &labels, place, hold, time };
+    let call = Call { lines, optional, labels: &labels, place, hold, time };
     let markup = if state.has(rules::REPORTED_COST_BY_DEFAULT) {
         call.markup(cx)?
     } else {
@@ -52,6 +102,7 @@ pub(super) fn add_line(
 #[derive(Clone, Copy)]
 pub(super) struct Call<'a> {
     pub(super) lines: &'a [Found<'a>],
+    optional: &'a [Name],
     pub(super) labels: &'a Labels,
     /// The account of `cost_usd` that it charges.
     pub(super) place: Place,
@@ -62,7 +113,7 @@ pub(super) struct Call<'a> {
 impl Call<'_> {
     /// The markup with which it pays its reported cost, or `None` if it pays list prices.
     fn markup(self, Context { state, now, .. }: Context<'_>) -> Result<Option<Decimal>, Rejection> {
-        let Self { lines, labels, place, hold, time } = self;
+        let Self { lines, optional, labels, place, hold, time } = self;
         let markup = state.money.markup_at(&state.tree, place, time);
         // A hold keeps its markup through its expiry, and through a move of its scope.
         if let Some(&held) = hold.and_then(|id| state.money.markups().get(&id)) {
@@ -84,9 +135,10 @@ impl Call<'_> {
                     && state.requirement_on_path((place.0, line.resource), place.1, time) != Some(false)
             }
         };
-        let used = lines.iter().filter(|line| !line.amount.is_zero());
+        let deciding = || lines.iter().filter(|line| decides_pricing(state, line, optional));
+        let used = deciding().filter(|line| !line.amount.is_zero());
         let unpriced: Vec<Place> = used.filter(lacks_price).map(|line| (place.0, line.resource)).collect();
-        if unpriced.is_empty() && (has_pack || lines.iter().any(has_price)) {
+        if unpriced.is_empty() && (has_pack || deciding().any(has_price)) {
             return Ok(None);
         }
         // Actual use is never refused. It pays its reported cost, and leaves the pack as it is.

@@ -11,7 +11,7 @@ use super::admission::{self, Admitted, LineChange, Step};
 use super::lines::{Found, check_governed, event_lines, find_reserved};
 use super::pool::{booking, job};
 use super::quota::transfer::most;
-use super::{Context, Decided, lease, legacy, quota_name, reported};
+use super::{Context, Decided, lease, legacy, overdraft, quota_name, reported};
 use crate::command::{Line, Mode, Reserve};
 use crate::event::EventDetails;
 use crate::event::Reserved;
@@ -46,8 +46,7 @@ pub(crate) fn reserve(
     let Reserve { commit, flags, mode, booking, scheduling, .. } = *terms;
     let asked_lines = terms.choices().nth(attempt.alternative.into()).unwrap_or(terms.lines());
     let mut lines = find_reserved(state, asked_lines)?;
-    let reported =
-        reported::add_line(cx, &mut lines, terms.cost.as_deref(), terms.tags.as_ref(), None, cx.now)?;
+    let reported = reported::add_estimate(cx, &mut lines, terms)?;
     let asked = NewHold::of(&lines, commit);
     let step = &mut Step {
         booking: booking.map(|id| booking::open(cx, id, &asked.lines)).transpose()?,
@@ -60,6 +59,7 @@ pub(crate) fn reserve(
         new_flags: Some(flags),
         run_cost: RunCost::Admitted,
         reports_cost: reported.is_some(),
+        optional: &terms.optional,
         after: &asked.lines,
         ..Step::new(state, &asked.changes)
     };
@@ -99,8 +99,12 @@ pub(crate) fn reserve(
         *step = smaller.in_place_of(state, step);
     }
     let forced = mode == Mode::Force;
-    let Admitted { touched, overruns, cost } =
-        admission::admit(cx, step, Admission { explains, ..Admission::new(cx.now, forced) })?;
+    let (Admitted { touched, overruns, cost }, overdraft) = if mode == Mode::Overdraft {
+        let (admitted, terms) = overdraft::admit(cx, step, &lines, explains)?;
+        (admitted, Some(terms.into()))
+    } else {
+        (admission::admit(cx, step, Admission { explains, ..Admission::new(cx.now, forced) })?, None)
+    };
     let reserved = Reserved {
         hold: waiter.map_or_else(|| state.next_hold(), |waiter| waiter.id),
         lines: event_lines(state, step.after),
@@ -119,6 +123,7 @@ pub(crate) fn reserve(
         scheduling: if scheduling.preemptible || waiter.is_some() { scheduling } else { Default::default() },
         job,
         name: waiter.map_or(terms.name(), |waiter| waiter.terms.name.as_ref()).cloned(),
+        overdraft,
         queued,
         reported,
         ..EventDetails::of_cost(cost)
@@ -140,6 +145,7 @@ pub(super) fn check_open(state: &State, step: &Step<'_>) -> Result<(), Rejection
         });
         // Like a price, a reported cost needs no quota.
         let asked = unbooked.filter(|(_, resource, _)| !step.reports_cost || !state.is_cost(*resource));
+        let asked = asked.filter(|(_, resource, _)| !step.optional.contains(&state.resource(*resource).name));
         check_governed(state, asked.map(|(scope, resource, _)| (state.scope(*scope), *resource)))?;
     }
     check_locks(state, &step.charges)
@@ -189,7 +195,7 @@ pub(super) fn held_lines(state: &State, asked: &[Line]) -> Result<Option<Vec<Hol
 
 /// The lines of a reservation as its hold would have them, and as changes.
 #[derive(Default)]
-struct NewHold {
+pub(super) struct NewHold {
     lines: SmallVec<HoldLine, 1>,
     changes: SmallVec<LineChange, 1>,
 }
@@ -197,7 +203,7 @@ struct NewHold {
 impl NewHold {
     /// Merges the lines of one account. A sum that cannot be counted is refused with the charges.
     #[inline(always)]
-    fn of(lines: &[Found<'_>], commit: bool) -> Self {
+    pub(super) fn of(lines: &[Found<'_>], commit: bool) -> Self {
         let mut hold = Self::default();
         for found in lines {
             let zero = found.amount.clamped(0);
@@ -222,7 +228,7 @@ impl NewHold {
         hold
     }
 
-    fn in_place_of<'a>(&'a self, state: &'a State, step: &Step<'a>) -> Step<'a> {
+    pub(super) fn in_place_of<'a>(&'a self, state: &'a State, step: &Step<'a>) -> Step<'a> {
         let charges = charges(state, self.changes.iter().copied());
         Step { changes: &self.changes, charges, after: &self.lines, ..*step }
     }

@@ -16,7 +16,7 @@ use super::admission::{self, Admitted, Step};
 use super::lines::{Found, check_governed, event_line, find_lines};
 use super::pool::{job, queue};
 use super::reserve::{expiry, quota_of};
-use super::{Context, Decided, actual, lease, legacy, quota_name, refund, reported, unchanged};
+use super::{Context, Decided, actual, lease, legacy, overdraft, quota_name, refund, reported, unchanged};
 use crate::command::{Commit, HoldAmount, Settlement};
 use crate::event::EventDetails;
 use crate::event::{EventLine, HoldAfter, QueueChange, Spend, WaitEnd};
@@ -63,6 +63,7 @@ impl Part {
 }
 
 pub(crate) fn settle(cx: Context<'_>, id: HoldId, settlement: &Settlement) -> Decided {
+    overdraft::check_settlement(cx.state, id, settlement)?;
     reported::check_settlement(cx.state, id, settlement)?;
     match settlement {
         Settlement::Commit(command) => commit(cx, id, command),

@@ -7,7 +7,7 @@ use smallvec::SmallVec;
 
 use super::admission::charge::{Admission, Change, touched_by_policy};
 use super::admission::{self, Step};
-use super::lines::{Found, event_line, find_lines_of_kind};
+use super::lines::{Found, counted, event_line, find_lines_of_kind, is_counted};
 use super::quota::{check_version, existing, next_version};
 use super::reserve::check_open;
 use super::{Context, Decided, find, reported, unchanged};
@@ -22,16 +22,31 @@ use crate::value::time_text;
 use crate::{Body, Decision, HoldLine, LogTime, ResourceKind, malformed};
 
 pub(crate) fn consume(cx: Context<'_>, command: &Consume) -> Decided {
-    let mut lines = find_lines_of_kind(cx.state, &command.lines, ResourceKind::Budget)?;
+    let optional = &command.optional;
+    let asked =
+        counted(&command.lines, optional, |line| is_counted(cx.state, optional, &line.scope, &line.resource));
+    let mut lines = find_lines_of_kind(cx.state, &asked, ResourceKind::Budget)?;
     let priced_at = command.used_at.unwrap_or(cx.now);
-    let reported =
-        reported::add_line(cx, &mut lines, command.cost.as_deref(), command.tags.as_ref(), None, priced_at)?;
+    let reported = reported::add_line(
+        cx,
+        &mut lines,
+        command.cost.as_deref(),
+        command.tags.as_ref(),
+        optional,
+        None,
+        priced_at,
+    )?;
     let reports_cost = reported.is_some();
     let priced = if reports_cost { &[] } else { &lines[..] };
     let changes: SmallVec<_, 2> = changes(&lines).collect();
     let used_at = command.used_at.map(|time| check_late(cx, command, priced, time)).transpose()?;
-    let step =
-        &mut Step { tags: command.tags.as_ref(), used_at, reports_cost, ..Step::new(cx.state, &changes) };
+    let step = &mut Step {
+        tags: command.tags.as_ref(),
+        used_at,
+        reports_cost,
+        optional,
+        ..Step::new(cx.state, &changes)
+    };
     check_open(cx.state, step)?;
     let metering = Metering::spending(cx.state, cx.now, used_at);
     let admitted =

@@ -30,7 +30,8 @@ impl Event {
                 .as_ref()
                 .map(|_| root.map(|root| root.held_change.normalize()).unwrap_or_default())
         };
-        Charging { cost, charge_id, returned: self.returned().filter(|_| plain_id().is_some()) }
+        let returned = self.returned().filter(|_| plain_id().is_some());
+        Charging { cost, charge_id, returned, overdraft: self.details.overdraft.clone() }
     }
 
     fn returned(&self) -> Option<Box<Returned>> {

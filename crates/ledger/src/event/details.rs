@@ -3,7 +3,7 @@
 use std::ops::Deref;
 use std::sync::Arc;
 
-use crate::hold::{BookingId, HoldFlags, JobTerms};
+use crate::hold::{BookingId, HoldFlags, JobTerms, Overdraft};
 use crate::money::{Basis, ChargeLine, Costing, CreditPayment, LineItem, Receipt, Refunded, Reported};
 use crate::pool::Scheduling;
 use crate::tree::Exceptions;
@@ -21,6 +21,8 @@ pub struct EventDetails {
     pub job: Option<JobTerms>,
     /// Of a new hold.
     pub name: Option<Arc<str>>,
+    /// Of a new hold in the overdraft mode.
+    pub overdraft: Option<Arc<Overdraft>>,
     /// When, and by whom, the waiter of a new hold was queued.
     pub queued: Option<(LogTime, Arc<str>)>,
 
@@ -54,13 +56,14 @@ impl EventDetails {
         Self { cost, items, ..Self::default() }
     }
 
-    /// Whether a hold has flags, a priority, job terms or a name, or has waited.
+    /// Whether a hold has flags, a priority, job terms, a name or an overdraft, or has waited.
     #[inline]
     pub fn has_hold_terms(&self) -> bool {
         self.flags.any()
             || self.scheduling != Scheduling::default()
             || self.job.is_some()
             || self.name.is_some()
+            || self.overdraft.is_some()
             || self.queued.is_some()
     }
 
@@ -100,6 +103,7 @@ static UNSET: EventDetails = EventDetails {
     scheduling: Scheduling { priority: 0, preemptible: false, confirm_release: false },
     job: None,
     name: None,
+    overdraft: None,
     queued: None,
     broken: Vec::new(),
     exceptions: None,

@@ -32,6 +32,9 @@ impl State {
         if let Some(reported) = event.details.reported.as_ref() {
             self.write_book(BookRow::Markup(reserved.hold, reported.markup));
         }
+        if let Some(terms) = &event.details.overdraft {
+            self.write_book(BookRow::Overdraft(reserved.hold, Arc::clone(terms)));
+        }
         self.add_hold_key(reserved.hold, event);
         self.name_hold(reserved.hold, &reserved.lines, event.details.name.as_ref());
         self.count_overruns(&reserved.overruns);
@@ -75,6 +78,7 @@ impl State {
         }
         self.erase(RowKey::Pool(PoolKey::Preemptible(id)));
         self.erase(RowKey::Pool(PoolKey::Flags(id)));
+        self.erase(RowKey::Book(BookKey::Overdraft(id)));
         self.set_job_terms(id, JobTerms::default());
         self.remember_closed(id, closed, within);
         self.forget_call(id);

@@ -22,6 +22,7 @@ mod legacy;
 pub(crate) mod loading;
 mod meterer;
 mod numbers;
+mod overdraft;
 mod pay_once;
 mod payers;
 mod policy;
@@ -37,6 +38,7 @@ mod upgrade;
 
 use smallvec::SmallVec;
 
+use self::overdraft::OverdraftChange;
 use self::time::Settled;
 use crate::command::{AuditedOperation, OperationKind};
 use crate::event::{EpochCause, Touched};
@@ -103,6 +105,7 @@ impl State {
         let spends = self.spends_of(event);
         self.turn_before_backlog(event, metering.at);
         let funded = self.funded_by(event, metering.at);
+        let overdraft = self.overdraft_change(event);
         let recounted = self.recounted_holds(event);
         recounted.iter().for_each(|hold| self.count_hold(*hold, -1, |_, _| true));
         self.fold_body(event, metering.at);
@@ -110,7 +113,8 @@ impl State {
         recounted.iter().for_each(|hold| self.count_hold(*hold, 1, |_, _| true));
         event.details.refunded.iter().for_each(|refunded| self.take_back(event, refunded));
         for touched in &event.touched {
-            self.touch(touched, floors, metering, &settled, spends.as_ref().map(|spends| &spends.reversal));
+            let reversal = spends.as_ref().map(|spends| &spends.reversal);
+            self.touch(touched, floors, metering, &settled, reversal, overdraft.as_ref());
         }
         let accounting = (spends.is_some() || !funded.is_empty())
             .then(|| self.account_for(event, spends, funded, &settled, metering));
@@ -160,6 +164,7 @@ impl State {
         metering: Metering,
         settled: &Settled,
         reversal: Option<&Reversal>,
+        overdraft: Option<&OverdraftChange>,
     ) {
         let (scope, resource) = (touched.scope, touched.resource);
         let count = |account: &mut Account| {
@@ -195,8 +200,10 @@ impl State {
         }
         let meter = |account: &mut Account| {
             let used = touched.used.units() - account.used.units();
-            let growth = used + touched.held.units() - account.held.units() - accrued;
-            let unused = (account.held.units() - touched.held.units()).min(-growth);
+            let rated = overdraft.and_then(|change| change.rated_units(touched));
+            let held = rated.unwrap_or(touched.held.units() - account.held.units());
+            let growth = used + held - accrued;
+            let unused = (-held).min(-growth);
             count(account);
             let Some(quota) = &mut account.quota else { return };
             quota.count(metering, used + offset, growth, width);

@@ -383,6 +383,7 @@ impl State {
                     self.pool.has_waiters_for((*root, touched.resource))
                         || self.resource(touched.resource).kind == ResourceKind::Capacity
                         || !self.money.prices().is_empty()
+                        || self.has(rules::COST_WAKES_WAITERS) && self.is_cost(touched.resource)
                 })
             }),
         };

@@ -3,6 +3,7 @@
 pub(crate) mod index;
 mod job;
 mod names;
+mod overdraft;
 mod packed;
 mod table;
 mod unsettled;
@@ -16,7 +17,7 @@ use crate::value::Rising;
 use crate::{Amount, Labels, LogTime, Place, ResourceId, Revision, ScopeId};
 
 pub(crate) use self::table::*;
-pub use self::{index::*, job::*, names::*, packed::*, unsettled::*};
+pub use self::{index::*, job::*, names::*, overdraft::*, packed::*, unsettled::*};
 
 /// How many closed holds are remembered, so that a second release is told from an unknown hold.
 pub const CLOSED_HOLDS_KEPT: usize = 100_000;

@@ -1,6 +1,7 @@
 //! The tables of receipts, statements and label caps, as rows.
 
 use std::collections::BTreeMap;
+use std::sync::Arc;
 
 use rust_decimal::Decimal;
 
@@ -9,6 +10,7 @@ use super::{
     CapCounter, ChainHead, Claim, CounterKey, Customer, Debts, Enrollment, Lots, Money, OpenMonth,
     PackedLots, Reversed,
 };
+use crate::hold::Overdraft;
 use crate::value::Month;
 use crate::{HoldId, Place, Revision, ScopeId};
 
@@ -81,6 +83,8 @@ tables! {
     meterers: Meterer(HoldId, Option<ScopeId>),
     /// Of a credit outside any customer, by its number: the highest scope at which its issuer has `credits`.
     issuers: Issuer((u32, Place), ScopeId),
+    /// Of a live hold in the overdraft mode.
+    overdrafts: Overdraft(HoldId, Arc<Overdraft>),
 }
 
 impl Money {
@@ -91,6 +95,10 @@ impl Money {
     /// The slot of the value that has used most of a label cap in a window.
     pub(crate) fn fullest_slot(&self, place: Place, cap: u64, window: Revision) -> Option<u64> {
         self.books.values_by_use.fullest_slot(place, cap, window)
+    }
+
+    pub(crate) fn overdraft(&self, hold: HoldId) -> Option<&Arc<Overdraft>> {
+        self.overdrafts().get(&hold)
     }
 
     pub(crate) fn charge_floor(&self) -> Revision {

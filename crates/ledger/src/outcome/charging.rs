@@ -6,6 +6,7 @@ use rust_decimal::Decimal;
 
 use super::QuotaName;
 use crate::Revision;
+use crate::hold::Overdraft;
 use crate::tree::Place;
 use crate::value::Sum;
 
@@ -15,6 +16,8 @@ pub struct Charging {
     pub cost: Option<Decimal>,
     pub charge_id: Option<u64>,
     pub returned: Option<Box<Returned>>,
+    /// Of a reservation in the overdraft mode.
+    pub overdraft: Option<Arc<Overdraft>>,
 }
 
 /// The effect of a refund or a correction.

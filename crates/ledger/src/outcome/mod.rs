@@ -145,7 +145,7 @@ impl Grant {
 
     /// Without that of its parts.
     pub fn charging(&self) -> &Charging {
-        const NONE: &Charging = &Charging { cost: None, charge_id: None, returned: None };
+        const NONE: &Charging = &Charging { cost: None, charge_id: None, returned: None, overdraft: None };
         self.details.as_deref().map_or(NONE, |(.., charging)| charging)
     }
 

@@ -16,7 +16,7 @@ use std::cmp::Reverse;
 use std::sync::Arc;
 
 use crate::access::Identity;
-use crate::hold::{BookingId, HoldFlags, HoldName, JobTerms, Origin, Tags};
+use crate::hold::{BookingId, HoldFlags, HoldName, JobTerms, Origin, QueuedOverdraft, Tags};
 use crate::{HoldId, HoldLine, LogTime, Revision, ScopeId, Tree};
 
 pub use self::{booking::*, history::*};
@@ -45,6 +45,7 @@ pub struct WaitTerms {
     pub run_ms: Option<u64>,
     pub acknowledge_within_ms: Option<u64>,
     pub draw: Option<Draw>,
+    pub overdraft: Option<Arc<QueuedOverdraft>>,
 }
 
 /// The part of a waiter that a booking covers.

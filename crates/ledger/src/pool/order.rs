@@ -4,6 +4,7 @@
 
 use std::cmp::Reverse;
 use std::collections::{BTreeMap, BTreeSet};
+use std::sync::Arc;
 
 use ethnum::I256;
 use rust_decimal::Decimal;
@@ -12,7 +13,7 @@ use smallvec::SmallVec;
 use super::{
     Draw, HISTORY_DECIMALS, Need, Needs, Pool, Resources, View, Waiter, rescaled, resources_of, toggle,
 };
-use crate::hold::HoldFlags;
+use crate::hold::{HoldFlags, QueuedOverdraft};
 use crate::tree::Sharing;
 use crate::{HoldId, LogTime, Place, Quota, ResourceId, ResourceKind, Revision, ScopeId, Tree};
 
@@ -39,6 +40,7 @@ pub(crate) struct Shape {
     draw: Option<Draw>,
     /// Labels select the prices of budgets.
     labels: Option<String>,
+    overdraft: Option<Arc<QueuedOverdraft>>,
 }
 
 pub(crate) fn shape(tree: &Tree, waiter @ Waiter { terms, .. }: &Waiter) -> Shape {
@@ -55,6 +57,7 @@ pub(crate) fn shape(tree: &Tree, waiter @ Waiter { terms, .. }: &Waiter) -> Shap
         run_ms: terms.run_ms,
         draw: terms.draw,
         labels: terms.tags.as_ref().filter(|_| has_budget).map(|tags| tags.labels.text()),
+        overdraft: terms.overdraft.clone(),
     }
 }
 
@@ -72,7 +75,7 @@ impl Shape {
             && lasts(self.run_ms, other.run_ms)
             && self.priority <= other.priority
             && (self.preemptible, self.flags, self.commit) == (other.preemptible, other.flags, other.commit)
-            && (self.draw, &self.labels) == (other.draw, &other.labels)
+            && (self.draw, &self.labels, &self.overdraft) == (other.draw, &other.labels, &other.overdraft)
     }
 }
 

@@ -9,7 +9,7 @@ use crate::automation::{
     Assignment, AssignmentRule, Candidate, Condition, ConditionKey, Cursor, Monitor, Named, Notice,
     Notification, Placed, Scaler,
 };
-use crate::hold::{BookingId, HoldFlags, HoldName, JobTerms, PlannedHold, Tag};
+use crate::hold::{BookingId, HoldFlags, HoldName, JobTerms, Overdraft, PlannedHold, Tag};
 use crate::money::{Billing, Credit, OldLot, PriceEntry, PriceKey, PriceStep};
 use crate::pool::{Booking, Demand, Jump, Preemptible, View, Waiter};
 use crate::retry::{Decided, HoldKey, Key, KeyOutcome, KeySlot, KeyUsage};
@@ -158,6 +158,7 @@ delegate! { #[doc(hidden)] impl:
     pub fn hold_flags(id: HoldId) -> HoldFlags = holds;
     pub fn holds_maybe_tagged<'a>(tag: Tag<'_>, from: HoldId)
         -> impl Iterator<Item = &'a PackedHold> + use<'a> = holds;
+    pub fn overdraft(id: HoldId) -> Option<&Arc<Overdraft>> = money;
     pub fn credits(scope: ScopeId, resource: ResourceId) -> &[Credit] = money;
     pub fn wallets_at(scope: ScopeId) -> impl Iterator<Item = (ScopeId, ResourceId)> = money;
     pub fn open_credits(place: Place) -> impl Iterator<Item = &Credit> = money;

@@ -180,3 +180,5 @@ pub(crate) const CAPPED_ADMINS: Since = Since(17);
 pub(crate) const PRICED_TIERS: Since = Since(17);
 /// An upgrade gives the built-in resources the decimals of a new ledger.
 pub(crate) const UPGRADED_DECIMALS: Since = Since(17);
+/// A change of `cost_usd` wakes the queue even without prices, because a waiter may report its cost.
+pub(crate) const COST_WAKES_WAITERS: Since = Since(17);

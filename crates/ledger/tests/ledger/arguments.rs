@@ -85,6 +85,8 @@ impl Arguments {
             "if_key",
             "if_epoch",
             "cost",
+            "min_cost",
+            "optional",
         ];
         let is_known = |key: &str| {
             known.contains(&key)

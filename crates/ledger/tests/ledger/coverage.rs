@@ -58,7 +58,7 @@ kinds! {
         CompactEvents UpgradeCluster UpdateClusterSettings RecordOperation Access Automation;
     Settlement: Commit Actual Release Renew Resize StartCost Update Report;
     HoldRef: Id Key Name;
-    Mode: Strict Partial Force;
+    Mode: Strict Partial Force Overdraft;
     Enforcement: Enforce Warn Shadow Off;
     OnReduce: Refuse Freeze Drain;
     ChildPolicy: EachWithinParent SumWithinParent Unchecked;

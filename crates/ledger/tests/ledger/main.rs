@@ -42,7 +42,7 @@
 //! transfer RESOURCE FROM TO AMOUNT [until_in=DURATION] [if_from_version=N] [if_to_version=N]
 //! template NAME RESOURCE="LIMIT [TERM …]" … [description=TEXT] [if_version=N]
 //! apply_template PATH NAME [if_template_version=N] [force]
-//! reserve LINE … [partial|force] [commit] [ttl=DURATION] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
+//! reserve LINE … [partial|force|overdraft [min_cost=AMOUNT]] [commit] [ttl=DURATION] [job=TEXT] [consumer=TEXT] [label.KEY=VALUE …]
 //!   [booking=BOOKING] [wait=DURATION] [priority=N] [preemptible [confirm_release]] [lasting] [defer_cost] [lease]
 //!   [or="LINE,…" …] [for=DURATION] [acknowledge_within=DURATION]
 //! update HOLD priority=N|for=DURATION|acknowledge; reclaim PATH RESOURCE
@@ -64,6 +64,7 @@
 //! price RESOURCE AMOUNT|inherit [per_hour] [scope=PATH] [into=RESOURCE] [at=DURATION_ago|_ahead]
 //!   [per_million] [label.KEY=VALUE …]; price RESOURCE required|optional [scope=PATH]
 //! markup PERCENT|inherit [scope=PATH] [at=DURATION_ahead]; reserve, commit and consume take [cost=AMOUNT]
+//!   and [optional="RESOURCE,…"]
 //! credit PATH RESOURCE NAME AMOUNT [priority=N] [from_in=DURATION] [until_in=DURATION]
 //! void PATH RESOURCE NAME [amount=AMOUNT]; extend PATH RESOURCE NAME [until_in=DURATION]
 //! book PATH@RESOURCE=AMOUNT … end_in=DURATION [start_in=DURATION] [purpose=TEXT] [lapse_after=DURATION]
@@ -372,6 +373,9 @@ scripts! {
     the_unused_part_of_a_hold_returns_its_tokens: "rate_refunds",
     a_cap_is_a_further_window: "caps",
     a_label_cap_counts_one_label_or_each_value: "label_caps",
+    a_call_overdraws_if_its_minimum_fits_and_the_next_one_waits: "overdraft",
+    a_rate_gives_up_the_minimum_of_a_call_and_the_rest_at_its_commit: "overdraft_rates",
+    an_optional_line_counts_only_under_a_quota: "optional_lines",
     a_reported_cost_replaces_prices_under_a_markup: "reported_cost",
     a_call_without_a_price_pays_its_reported_cost_or_is_refused: "unpriced_calls",
     backdated_usage_counts_in_no_later_period: "backdated_usage",

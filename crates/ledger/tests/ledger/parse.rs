@@ -157,8 +157,22 @@ fn action(name: &str, arguments: &Arguments, now: LogTime) -> Result<Made<Action
 }
 
 fn with_cost(action: Made<Action>, arguments: &Arguments) -> Result<Made<Action>> {
-    let Some(cost) = arguments.key("cost").map(decimal).transpose()? else { return Ok(action) };
-    Ok(action.and_then(|action| action.with_cost(cost)))
+    let cost = arguments.key("cost").map(decimal).transpose()?;
+    let minimum_cost = arguments.key("min_cost").map(decimal).transpose()?;
+    let optional = arguments.key("optional").into_iter().flat_map(|names| names.split(','));
+    let optional = optional.map(quorate_ledger::Name::parse).collect::<std::result::Result<Vec<_>, _>>()?;
+    Ok(action.and_then(|action| {
+        let mut action = cost.into_iter().try_fold(action, Action::with_cost)?;
+        match &mut action {
+            Action::Reserve(reserve) => {
+                *reserve = reserve.clone().with_overdraft_terms(minimum_cost, optional)?;
+            }
+            Action::Consume(consume) => consume.optional = optional,
+            Action::Settle(_, command::Settlement::Actual(actual)) => actual.optional = optional,
+            _ => {}
+        }
+        Ok(action)
+    }))
 }
 
 fn tree(name: &str, arguments: &Arguments) -> Result<Made<Action>> {
@@ -503,6 +517,7 @@ fn reserve(arguments: &Arguments) -> Result<Made<Action>> {
         Err(malformed) => return Ok(Err(malformed)),
     };
     let mode = match (arguments.has_word("partial"), arguments.has_word("force")) {
+        (false, false) if arguments.has_word("overdraft") => command::Mode::Overdraft,
         (false, false) => command::Mode::Strict,
         (true, false) => command::Mode::Partial,
         (false, true) => command::Mode::Force,

@@ -60,6 +60,9 @@ pub struct CommitArgs {
     /// With --actual: the cost that you computed; it is charged if a line has no price, or under `quorate price markup`
     #[arg(long, value_name = "USD", value_parser = values::amount, requires = "actual")]
     cost: Option<String>,
+    /// With --actual: count the line of this resource only if a quota on its path limits it; may be given several times
+    #[arg(long, value_name = "RESOURCE", requires = "actual")]
+    optional: Vec<String>,
     /// With --actual: mark the charge as an estimate
     #[arg(long, requires = "actual")]
     estimated: bool,
@@ -171,7 +174,8 @@ pub struct ListHoldsArgs {
 
 impl CommitArgs {
     pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { name, lines, keep_rest, close, force, actual, cost, estimated, labels, preview } = self;
+        let Self { name, lines, keep_rest, close, force, actual, cost, optional, estimated, labels, preview } =
+            self;
         let (hold_id, [hold_key, hold_scope, hold_name], hold) = name.parts();
         let message = v1::CommitRequest {
             hold_id,
@@ -184,6 +188,7 @@ impl CommitArgs {
             actual,
             estimated,
             cost: cost.unwrap_or_default(),
+            optional_resources: optional,
             labels: values::labels(labels).map_err(Failure::Usage)?,
             r#final: keep_rest.then_some(false),
             validate_only: preview.is_wanted(),
@@ -378,6 +383,7 @@ fn holds(holds: &[v1::Hold], now_ms: u64) -> String {
 fn notes(hold: &v1::Hold, now_ms: u64) -> String {
     let mut words = scheduling_words(hold.priority, hold.preemptible, hold.confirm_release);
     words.extend(flag_words(hold.lasting, hold.defer_cost));
+    words.extend(hold.overdraft.as_ref().map(|_| "overdraft mode".to_owned()));
     words.extend(hold.lease.then(|| "lease".to_owned()));
     // A waiter shows all its alternatives.
     let granted = if hold.alternatives.is_empty() { hold.alternative } else { 0 };

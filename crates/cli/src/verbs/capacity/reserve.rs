@@ -31,7 +31,7 @@ const ACKNOWLEDGE_WITHIN_MS: u64 = 60_000;
 #[command(after_help = HELP)]
 pub struct ReserveArgs {
     /// SCOPE:RESOURCE=AMOUNT[@SEQUENCE], such as acme/ml:memory_gb=16 or =3Gi; with @SEQUENCE only if the
-    /// quota is still at that sequence; with --partial also SCOPE:RESOURCE=LEAST..MOST
+    /// quota is still at that sequence; with --partial or --overdraft also SCOPE:RESOURCE=LEAST..MOST
     #[arg(required = true, value_name = "LINE", value_parser = values::line)]
     lines: Vec<v1::Line>,
     #[command(flatten)]
@@ -46,6 +46,13 @@ pub struct ReserveArgs {
     /// Go over the limits if need be, but not over a lock; it is recorded
     #[arg(long, group = "mode")]
     force: bool,
+    /// For a call of unknown size: grant it if each LEAST fits, and hold each MOST even above the limits; needs the
+    /// permission actuals
+    #[arg(long, requires = "ttl", conflicts_with_all = ["partial", "force"])]
+    overdraft: bool,
+    /// With --overdraft: count the line of this resource only if a quota on its path limits it; may be given several times
+    #[arg(long, value_name = "RESOURCE", requires = "overdraft")]
+    optional: Vec<String>,
     /// Make it final at once
     #[arg(long, conflicts_with = "ttl")]
     commit: bool,
@@ -80,9 +87,10 @@ pub struct ReserveArgs {
     #[arg(long, requires = "ttl",
         conflicts_with_all = ["force", "booking", "wait", "priority", "preemptible", "lasting", "defer_cost"])]
     lease: bool,
-    /// Your estimate of the cost; it is charged if a line has no price, or under `quorate price markup`
-    #[arg(long, value_name = "USD", value_parser = values::amount)]
-    cost: Option<String>,
+    /// Your estimate of the cost; it is charged if a line has no price, or under `quorate price markup`. With
+    /// --overdraft also LEAST..MOST
+    #[arg(long, value_name = "USD", value_parser = cost_range)]
+    cost: Option<(String, String)>,
     /// Name the hold within its scope until it ends; settle it with --scope and --name
     #[arg(long, value_name = "TEXT", value_parser = crate::args::key::parse)]
     name: Option<String>,
@@ -98,6 +106,14 @@ pub struct ReserveArgs {
     /// How many of the largest holders a denial names for each blocking quota
     #[arg(long, value_name = "N", default_value_t = 0, value_parser = clap::value_parser!(u32).range(0..=10))]
     largest_holders: u32,
+}
+
+/// The minimum, which may be empty, and the amount.
+fn cost_range(text: &str) -> Result<(String, String), String> {
+    match text.split_once("..") {
+        Some((least, most)) => Ok((values::amount(least)?, values::amount(most)?)),
+        None => Ok((String::new(), values::amount(text)?)),
+    }
 }
 
 impl ReserveArgs {
@@ -139,10 +155,15 @@ impl ReserveArgs {
     }
 
     fn message(self) -> Result<v1::ReserveRequest, String> {
-        if !self.partial && self.lines.iter().any(|line| !line.minimum.is_empty()) {
-            return Err("a line with a least amount (LEAST..MOST) needs --partial".to_owned());
+        if !self.partial && !self.overdraft && self.lines.iter().any(|line| !line.minimum.is_empty()) {
+            return Err("a line with a least amount (LEAST..MOST) needs --partial or --overdraft".to_owned());
+        }
+        let (minimum_cost, cost) = self.cost.unwrap_or_default();
+        if !self.overdraft && !minimum_cost.is_empty() {
+            return Err("a cost with a least amount (LEAST..MOST) needs --overdraft".to_owned());
         }
         let mode = match (self.partial, self.force) {
+            _ if self.overdraft => v1::Mode::Overdraft,
             (true, _) => v1::Mode::Partial,
             (_, true) => v1::Mode::Force,
             _ => v1::Mode::Strict,
@@ -162,7 +183,9 @@ impl ReserveArgs {
             lasting: self.lasting,
             defer_cost: self.defer_cost,
             lease: self.lease,
-            cost: self.cost.unwrap_or_default(),
+            cost,
+            minimum_cost,
+            optional_resources: self.optional,
             name: self.name.unwrap_or_default(),
             job: self.job,
             consumer: self.consumer,
@@ -237,6 +260,9 @@ pub(crate) fn granted(response: &v1::ReserveResponse, asked: &v1::ReserveRequest
     text.push_str(&choice(asked, response));
     if !response.held_cost.is_empty() {
         text.push_str(&format!("\n  held: {} cost_usd", response.held_cost));
+    }
+    for (resource, amount) in response.overdraft.iter().flat_map(|terms| &terms.covered) {
+        text.push_str(&format!("\n  overdraft: the quotas cover only {amount} {resource}"));
     }
     for (line, got) in asked.lines.iter().zip(&response.granted) {
         text.push_str(&format!("\n  {}:{}={got} of {}", line.scope, line.resource, line.amount));

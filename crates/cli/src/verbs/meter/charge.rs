@@ -24,10 +24,14 @@ pub enum ChargeCommand {
     /// Show the charges at and below a scope, newest first
     List {
         /// Such as acme/ml
-        scope: String,
+        #[arg(required_unless_present = "job")]
+        scope: Option<String>,
         /// Only those that spent this budget [default: cost_usd]
         #[arg(value_parser = values::wanted)]
         resource: Option<String>,
+        /// Only those of this job, such as LiteLLM's call id
+        #[arg(long, value_parser = values::wanted, conflicts_with = "resource")]
+        job: Option<String>,
         #[command(flatten)]
         extent: Extent,
         #[command(flatten)]
@@ -43,9 +47,10 @@ impl ChargeCommand {
                     context.client.get_charge(v1::GetChargeRequest { charge_id, read: None }).await?;
                 context.output.show(&response, |response| response.charge.iter().map(receipt).collect())?;
             }
-            Self::List { scope, resource, extent, read } => {
+            Self::List { scope, resource, job, extent, read } => {
                 let filters = &v1::ListChargesRequest {
-                    scope,
+                    scope: scope.unwrap_or_default(),
+                    job: job.unwrap_or_default(),
                     resource: resource.unwrap_or_default(),
                     ..Default::default()
                 };

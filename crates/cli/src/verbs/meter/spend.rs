@@ -46,6 +46,9 @@ pub struct ConsumeArgs {
     /// The cost that you computed; it is charged if a line has no price, or under `quorate price markup`
     #[arg(long, value_name = "USD", value_parser = values::amount)]
     cost: Option<String>,
+    /// Count the line of this resource only if a quota on its path limits it; may be given several times
+    #[arg(long, value_name = "RESOURCE")]
+    optional: Vec<String>,
     /// Mark the charge as an estimate
     #[arg(long)]
     estimated: bool,
@@ -91,8 +94,15 @@ async fn past(context: &mut Context<'_>, flag: &str, time: Option<Bound>) -> Res
 
 impl ConsumeArgs {
     pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { spend: Spend { lines, job, consumer, labels }, force, used_at, cost, estimated, preview } =
-            self;
+        let Self {
+            spend: Spend { lines, job, consumer, labels },
+            force,
+            used_at,
+            cost,
+            optional,
+            estimated,
+            preview,
+        } = self;
         let done = format!("consumed: {}", lines_text(&lines));
         let labels = values::labels(labels).map_err(Failure::Usage)?;
         let validate_only = preview.is_wanted();
@@ -105,6 +115,7 @@ impl ConsumeArgs {
             used_at_ms: past(context, "--used-at", used_at).await?,
             estimated,
             cost: cost.unwrap_or_default(),
+            optional_resources: optional,
             validate_only,
             ..Default::default()
         };

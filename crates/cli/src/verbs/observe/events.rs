@@ -110,6 +110,7 @@ fn kind_help() -> String {
 impl FilterArgs {
     fn message(self, now_ms: u64) -> v1::EventFilter {
         v1::EventFilter {
+            ends_wait: false,
             scope: self.scope.unwrap_or_default(),
             resource: self.resource.unwrap_or_default(),
             kinds: self.kind,

@@ -7,6 +7,7 @@ use super::prospect::Stage;
 use super::walk::Walk;
 use super::{Blocks, ENTRY_BUDGET, Examined, Run};
 use crate::decide::admission::run_cost;
+use crate::decide::overdraft;
 use crate::decide::pool::heads::next_review;
 use crate::decide::pool::reclaim::{self, DECISION_STEPS, NoReclaim, ceilings, entitlement};
 use crate::decide::pool::{cuts, firm, forecast, queue};
@@ -220,6 +221,13 @@ impl Run<'_> {
             _ if waiter.terms.deadline <= self.now => self.dismiss(id, WaitEnd::TimedOut),
             Ok(_) if self.deferred.contains(&id) => Examined::Blocked(1, Blocks::Equal),
             Ok(decision) => self.start(&waiter, decision),
+            // Its caller would rather have the refusal now than at its deadline.
+            Err(rejection)
+                if waiter.terms.overdraft.is_some()
+                    && !overdraft::may_wait(self.context(), &rejection, waiter.terms.deadline) =>
+            {
+                self.dismiss(id, WaitEnd::Rejected(rejection.into()))
+            }
             Err(Rejection::Denied(blocking)) => {
                 self.retry_by(queue::retry_at(self.context(), &waiter, &blocking));
                 self.preempt(&waiter, &blocking, &mut steps)

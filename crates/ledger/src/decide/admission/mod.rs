@@ -23,8 +23,8 @@ use crate::pool::{Booking, Demand, Jump, Waiter, during};
 use crate::state::Reversal;
 use crate::value::{Width, Window};
 use crate::{
-    HoldId, HoldLine, Labels, LogTime, PackedHold, QuotaName, Rejection, ResourceId, ResourceKind, ScopeId,
-    State, rules,
+    HoldId, HoldLine, Labels, LogTime, Name, PackedHold, QuotaName, Rejection, ResourceId, ResourceKind,
+    ScopeId, State, rules,
 };
 
 /// What changes at the scope of a line, and so at all its ancestors.
@@ -50,6 +50,8 @@ pub(crate) struct Step<'a> {
     pub(super) is_actual: bool,
     /// Whether one of its lines is a reported cost.
     pub(super) reports_cost: bool,
+    /// The resources whose lines need no quota that governs them.
+    pub(super) optional: &'a [Name],
     /// They price a spend for which the labels of `tags` lack a required price.
     pub(super) fallback_labels: Option<&'a Labels>,
     /// The time whose prices late use pays.

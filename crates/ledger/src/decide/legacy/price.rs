@@ -14,7 +14,7 @@ pub(in crate::decide) fn markup_of_call(
     Context { state, now, .. }: Context<'_>,
     call: Call<'_>,
 ) -> Option<Decimal> {
-    let Call { lines, labels, place, hold, time } = call;
+    let Call { lines, labels, place, hold, time, .. } = call;
     let held = hold.and_then(|id| state.money.markups().get(&id)).copied();
     let markup = state.money.markup_at(&state.tree, place, time).or(held)?;
     let has_list_price = |line: &Found<'_>| {

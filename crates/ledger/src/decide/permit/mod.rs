@@ -236,11 +236,12 @@ impl<'a> Permit<'a> {
             Permission::Reserve,
             scopes().take(if planted(Bug::OnlyFirstLinePermitted) { 1 } else { usize::MAX }),
         )?;
-        // A lease that cannot be reported is forfeited.
-        if command.flags.lease {
+        // A lease that cannot be reported is forfeited, and a call that cannot be committed is free.
+        let is_overdraft = command.mode == Mode::Overdraft;
+        if command.flags.lease || is_overdraft {
             self.at(Permission::Settle, scopes())?;
         }
-        if command.cost.is_some() {
+        if command.cost.is_some() || is_overdraft {
             self.at(Permission::Actuals, scopes())?;
         }
         // A cost that is never started evades every budget.

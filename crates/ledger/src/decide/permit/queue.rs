@@ -136,6 +136,9 @@ impl State {
         if waiter.terms.flags.defer_cost {
             may.at(Permission::Force, scopes())?;
         }
+        if waiter.terms.overdraft.is_some() {
+            may.at(Permission::Actuals, scopes())?;
+        }
         may.scheduling(waiter.terms.scheduling, &self.scope(waiter.home()).path)
     }
 }

@@ -1,14 +1,16 @@
 //! Taking a place in the queue, and leaving it.
 
+use std::borrow::Cow;
+
 use quorate_base::reason;
 use rust_decimal::Decimal;
 
 use super::{booking, shared};
 use crate::command::{Line, Mode, Reserve};
 use crate::decide::admission::run_cost;
-use crate::decide::lines::{event_line, event_lines};
+use crate::decide::lines::{counted, event_line, event_lines, is_counted};
 use crate::decide::reserve::{self, Attempt, held_lines};
-use crate::decide::{Context, Decided};
+use crate::decide::{Context, Decided, overdraft};
 use crate::event::{QueueChange, QueueEvent};
 use crate::hold::Origin;
 use crate::money::HOUR;
@@ -21,6 +23,14 @@ use crate::{
 };
 
 pub(crate) fn reserve_or_wait(cx: Context<'_>, reserve: &Reserve) -> Decided {
+    let counts = |line: &Line| is_counted(cx.state, &reserve.optional, &line.scope, &line.resource);
+    match counted(reserve.lines(), &reserve.optional, counts) {
+        Cow::Borrowed(_) => grant_or_queue(cx, reserve),
+        Cow::Owned(lines) => grant_or_queue(cx, &reserve.with_lines(&lines)),
+    }
+}
+
+fn grant_or_queue(cx: Context<'_>, reserve: &Reserve) -> Decided {
     let Reserve { scheduling, wait_ms, .. } = *reserve;
     let is_budget = |line: &Line| {
         cx.state
@@ -47,8 +57,10 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reserve: &Reserve) -> Decided {
     let Some((wait_ms, choices)) = wait_ms.zip(choices) else { return Err(merged(rejections)) };
     let booked = reserve.booking.and_then(|id| cx.state.bookings.get(id));
     let draw = booked.and_then(|booking| booking::draw(cx.state, booking, &choices[0]));
+    let deadline = cx.now.saturating_add(wait_ms);
     // A lock, or a booking that is not open, is told before any ceiling.
     let is_possible = |(lines, rejection): (&Vec<HoldLine>, &Rejection)| match rejection {
+        _ if reserve.mode == Mode::Overdraft => overdraft::may_wait(cx, rejection, deadline),
         Rejection::Denied(_) => may_lift(rejection),
         _ => is_suspended(rejection) && shared::fits_empty_pool(cx, &cx.state.tree.undrawn(lines, draw)),
     };
@@ -74,7 +86,7 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reserve: &Reserve) -> Decided {
     let tags = reserve.tags.clone();
     let origin = Origin::of(cx.actor.clone(), tags.as_deref());
     let terms = WaitTerms {
-        deadline: cx.now.saturating_add(wait_ms),
+        deadline,
         scheduling,
         flags: reserve.flags,
         commit: reserve.commit,
@@ -84,6 +96,7 @@ pub(crate) fn reserve_or_wait(cx: Context<'_>, reserve: &Reserve) -> Decided {
         run_ms: reserve.job.as_ref().and_then(|job| job.run_ms),
         acknowledge_within_ms: reserve.job.as_ref().and_then(|job| job.acknowledge_within_ms),
         draw,
+        overdraft: overdraft::queued(reserve),
     };
     Ok(Decision::plain(Body::Queue(Box::new(QueueEvent {
         hold: cx.state.next_hold(),
@@ -210,7 +223,7 @@ fn decide(
     victims: &[(HoldId, LogTime)],
     explains: bool,
 ) -> Decided {
-    let WaitTerms { scheduling, flags, commit, ttl_ms, tags, draw, .. } = waiter.terms.clone();
+    let WaitTerms { scheduling, flags, commit, ttl_ms, tags, draw, overdraft, .. } = waiter.terms.clone();
     if let Some(id) = waiter.booking()
         && booking::draw(cx.state, cx.state.booking(id)?, &waiter.lines) != draw
     {
@@ -220,16 +233,21 @@ fn decide(
         ));
     }
     let lines = event_lines(cx.state, &waiter.lines).into_iter().map(|line| Line {
+        minimum: overdraft.as_ref().and_then(|terms| terms.minimums.get(&line.name).copied()),
         scope: line.path,
         resource: line.name,
         amount: line.held.number(),
-        minimum: None,
         if_sequence: None,
     });
-    let mut reserve = Reserve::with(lines.collect::<Vec<_>>(), Mode::Strict, commit, ttl_ms, tags)
+    let mode = if overdraft.is_some() { Mode::Overdraft } else { Mode::Strict };
+    let mut reserve = Reserve::with(lines.collect::<Vec<_>>(), mode, commit, ttl_ms, tags)
         .map_err(Rejection::Malformed)?
         .with_flags(flags);
     (reserve.scheduling, reserve.booking) = (scheduling, waiter.booking());
+    if let Some(terms) = overdraft {
+        (reserve.cost, reserve.minimum_cost) = (terms.cost.map(Box::new), terms.minimum_cost.map(Box::new));
+        reserve.optional.clone_from(&terms.optional);
+    }
     reserve::reserve(cx, &reserve, Attempt { alternative: 0, starts_in, victims }, Some(waiter), explains)
 }
 

@@ -44,9 +44,22 @@ pub fn scheduled(details: &EventDetails, hold: HoldId) -> String {
         (job.alternative > 0).then(|| format!(", alternative {}", job.alternative)),
         job.acknowledge_by.map(|by| format!(", to be acknowledged by {}", time(by))),
         details.name.as_ref().map(|name| format!(", named {name}")),
+        details.overdraft.as_deref().map(overdraft),
         details.queued.as_ref().map(|_| format!(", for waiter {hold}")),
     ];
     scheduling(details.scheduling, details.flags) + &terms.into_iter().flatten().collect::<String>()
+}
+
+fn overdraft(terms: &hold::Overdraft) -> String {
+    let list = |what: &str, amounts: &hold::ByResource| {
+        amounts.iter().fold(String::new(), |text, (name, amount)| format!("{text}, {what} {amount} {name}"))
+    };
+    format!(
+        ", overdraft at {:?}{}{}",
+        terms.pricing,
+        list("at least", &terms.minimums),
+        list("covered", &terms.covered)
+    )
 }
 
 fn earmarked(earmark: Earmark) -> &'static str {

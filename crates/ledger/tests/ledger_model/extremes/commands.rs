@@ -130,7 +130,7 @@ kinds! { d;
         command::ApplyTemplate { scope: d.path(), template: d.template(), if_template_version: d.version() }
     };
     ApplyPlan, 3 => d.plan()?.into();
-    Reserve, 30 => if d.chance(20) { d.lease()? } else {
+    Reserve, 30 => if d.cluster_version > 16 && d.chance(25) { d.overdraft()? } else if d.chance(20) { d.lease()? } else {
         let reserve = Action::Reserve(d.reserve()?);
         payload!(Reserve, d.with_cost(reserve))
     };
@@ -403,6 +403,27 @@ impl Draw<'_> {
                 .ok()?
                 .with_flags(flags),
         )
+    }
+
+    fn overdraft(&mut self) -> Option<command::Reserve> {
+        let mut amounts = self.lines(ResourceKind::Budget);
+        amounts.extend(self.maybe(30, Self::line));
+        let scope = amounts[0].scope.clone();
+        amounts.sort_by(|one, other| one.resource.cmp(&other.resource));
+        amounts.dedup_by(|one, other| one.resource == other.resource);
+        let lines = amounts.into_iter().map(|HoldAmount { resource, amount, .. }| {
+            let minimum = self.maybe(70, |draw| draw.amount(&resource).min(amount));
+            command::Line { scope: scope.clone(), resource, amount, minimum, if_sequence: None }
+        });
+        let lines: Vec<_> = lines.collect();
+        let optional = Vec::from_iter(lines.get(1).filter(|_| self.chance(40)).map(|it| it.resource.clone()));
+        let (ttl_ms, tags) = (Some(self.duration()), Some(self.tags().into()));
+        let reserve = command::Reserve::with(lines, Mode::Overdraft, false, ttl_ms, tags).ok()?;
+        let reserve = reserve.with_scheduling(Scheduling::default(), self.maybe(60, Self::duration)).ok()?;
+        let reserve = payload!(Reserve, self.with_cost(Action::Reserve(reserve)));
+        let unit = self.resource();
+        let minimum_cost = reserve.cost.as_deref().map(|cost| self.amount(&unit).min(*cost));
+        reserve.with_overdraft_terms(minimum_cost, optional).ok()
     }
 
     fn lease(&mut self) -> Option<command::Reserve> {

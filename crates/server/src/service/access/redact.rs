@@ -126,6 +126,10 @@ impl Sight {
                 !keep_lines(&mut refund.lines, &seen)
             });
         }
+        if let Some(Body::Queued(v1::Queued { overdraft: Some(terms), .. })) = &mut event.body {
+            (terms.cost, terms.minimum_cost) = Default::default();
+            (event.fingerprint, event.key_fingerprint) = Default::default();
+        }
         // An empty one would show that credits above the subtree paid.
         event.itemization.take_if(|itemization| *itemization == v1::Itemization::default());
         // What still names another's scope is left out whole.

@@ -4,7 +4,7 @@ use std::collections::BTreeMap;
 use std::time::Duration;
 
 use quorate_base::long_work::aside_if;
-use quorate_ledger::command::{Action, Settlement};
+use quorate_ledger::command::{Action, Mode, Settlement};
 use quorate_ledger::outcome::{Charging, Note};
 use quorate_ledger::{Command, Grant, Outcome, Revision};
 use quorate_node::Read;
@@ -27,7 +27,9 @@ pub(super) fn has_charge(command: &Command) -> bool {
             settlement,
             Settlement::Commit(_) | Settlement::Actual(_) | Settlement::Report(_) | Settlement::Resize(_)
         ),
-        Action::Reserve(reserve) => reserve.commit || reserve.cost.is_some(),
+        Action::Reserve(reserve) => {
+            reserve.commit || reserve.cost.is_some() || reserve.mode == Mode::Overdraft
+        }
         Action::Batch(batch) => batch.commands().iter().any(has_charge),
         _ => false,
     }

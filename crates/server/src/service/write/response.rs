@@ -3,7 +3,7 @@
 use std::num::NonZeroU64;
 
 use quorate_base::reason;
-use quorate_codec::{charge, increase, number, rejection};
+use quorate_codec::{charge, increase, number, overdraft, rejection};
 use quorate_ledger::{Command, Granted};
 use quorate_proto::v1;
 use quorate_proto::v1::batch_result::Result as Answer;
@@ -122,6 +122,12 @@ impl From<CommandResult> for v1::ReserveResponse {
                 0
             },
             held_cost: done.grant.charging().cost.map(number::write).unwrap_or_default(),
+            overdraft: done
+                .grant
+                .charging()
+                .overdraft
+                .as_deref()
+                .map(|terms| overdraft::encode(terms).into()),
             charge_id: done.charge_id(),
             notes: done.notes(),
             revision: done.revision,

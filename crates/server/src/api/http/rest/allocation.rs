@@ -46,6 +46,8 @@ pub(super) async fn create(call: Call) -> Answer {
         defer_cost: asked.defer_cost,
         lease: false,
         cost: asked.cost,
+        minimum_cost: asked.minimum_cost,
+        optional_resources: asked.optional_resources,
         if_unchanged: None,
         alternatives: asked.alternatives,
         run_ms: asked.run_ms,
@@ -70,6 +72,7 @@ pub(super) async fn create(call: Call) -> Answer {
         warnings: granted.warnings,
         replayed: granted.replayed,
         hold_ended: granted.hold_ended,
+        overdraft: granted.overdraft.map(|terms| *terms),
         name: asked.name,
         revision: granted.revision,
         notes: granted.notes,
@@ -100,6 +103,7 @@ pub(super) async fn read(call: Call) -> Answer {
         ends_at_ms,
         lasting,
         defer_cost,
+        overdraft,
         ..
     } = found.hold.unwrap_or_default();
     let (id, revision) = (hold_id.to_string(), found.revision);
@@ -116,6 +120,7 @@ pub(super) async fn read(call: Call) -> Answer {
         ends_at_ms,
         lasting,
         defer_cost,
+        overdraft: overdraft.map(|terms| *terms),
         revision,
         ..Default::default()
     }))

@@ -3,12 +3,15 @@
 use quorate_base::long_work::aside;
 use quorate_base::reason;
 use quorate_codec::batch::Prepared;
-use quorate_codec::{Corrupt, block, charge, event};
+use quorate_codec::{Corrupt, block, charge, command, event};
 use quorate_ledger::money::{COST, ChargeId, unit_hours, unknown_charge};
-use quorate_ledger::{Command, Event, Outcome, Path, Rejection, ResourceId, ResourceKind, ScopeId, State};
+use quorate_ledger::{
+    Command, Event, Malformed, Outcome, Path, Rejection, ResourceId, ResourceKind, ScopeId, State,
+};
 use quorate_node::watch::NoEvents;
 use quorate_node::{Error, ErrorKind};
 use quorate_proto::v1;
+use quorate_proto::v1::get_history_request::Of;
 use tokio::time::Instant;
 
 use crate::service::call::sight::Sight;
@@ -133,16 +136,26 @@ impl Service {
         caller: &Caller,
         request: v1::ListChargesRequest,
     ) -> Result<v1::ListChargesResponse, Failure> {
-        let v1::ListChargesRequest { scope, resource, page_size, page_token, read } = request;
-        let resource = if resource.is_empty() { COST.to_owned() } else { resource };
-        let of = Some(v1::get_history_request::Of::Quota(v1::QuotaName { scope, resource }));
+        let v1::ListChargesRequest { scope, resource, job, page_size, page_token, read } = request;
+        let (of, within) = if job.is_empty() {
+            let resource = if resource.is_empty() { COST.to_owned() } else { resource };
+            (Of::Quota(v1::QuotaName { scope, resource }), None)
+        } else if resource.is_empty() {
+            let within = (!scope.is_empty()).then(|| command::path("scope", &scope)).transpose()?;
+            (Of::Job(job), within)
+        } else {
+            return Err(Malformed::new("resource", "does not go with a job").into());
+        };
+        let of = Some(of);
         let history =
             v1::GetHistoryRequest { of, newest_first: true, page_size, page_token, ..Default::default() };
         let page = self.history(history, self.wanted(caller, read).await?).await?;
         let mut charges = Vec::new();
         for message in page.events {
             let event = self.decode_event(message)?;
-            charges.extend(view(&self.node.state(), &caller.sight, &event));
+            if within.as_ref().is_none_or(|top| event.touched.iter().any(|it| it.path.is_within(top))) {
+                charges.extend(view(&self.node.state(), &caller.sight, &event));
+            }
         }
         Ok(v1::ListChargesResponse {
             charges,
