@@ -2,6 +2,7 @@ resources:
   - {name: input_tokens, unit: token, kind: budget}
   - {name: output_tokens, unit: token, kind: budget}
   - {name: cached_tokens, unit: token, kind: budget}
+  - {name: tokens, unit: token, kind: budget}
 prices:
   - {resource: cost_usd, scope: llm, amount: 0%}
   - {resource: input_tokens, amount: required}

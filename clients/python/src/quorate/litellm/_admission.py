@@ -1,252 +1,115 @@
-"""Finds room for a call: for its worst case, or else as the one call that may overdraw, or else later."""
+"""Admits a call by one reservation in the overdraft mode. The ledger decides who may overdraw, and who waits."""
 
-import asyncio
-import hashlib
-import math
-import random
 import time
 import uuid
-from collections.abc import Awaitable, Callable, Sequence
-from contextlib import AbstractContextManager, ExitStack, suppress
-from dataclasses import dataclass, replace
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from dataclasses import dataclass
 from decimal import Decimal
+from typing import Any, NamedTuple
 
-from .. import Denied, Rejected, v1
-from ._estimate import Estimate
-from ._meter import WAIT_SECONDS, Hold, Meter, Order, Use
-from ._model import exact
-from ._settings import LABELS
-from ._tokens import Tokens
+from .. import AsyncClient, Denied, QuorateError, Rejected, rpc, v1
+from .._amounts import encode_cost, milliseconds
+from ._meter import OPTIONAL, Hold, Meter, Pass, Use, amounts
+from ._queue import Queue
+from ._spool import logger
 
-# The ledger allows one live hold of a name in a scope, across all workers.
-OVERDRAFT, NEXT = "litellm-overdraft", "litellm-next"
-TAKEN = "HOLD_NAME_TAKEN"
-FIRST_PAUSE_SECONDS, LONGEST_PAUSE_SECONDS = 0.05, 1.0
-# Others wait for an overdraft, so that of a killed proxy must expire soon.
-OVERDRAFT_TTL_SECONDS = 30
 LEAST_COST = Decimal("1e-9")
-# A worst case that needs more guards overdraws the whole scope.
-MOST_PARTS = 16
-# A further hold of an overdraft: its terms, its amounts, its name and its scope.
-Guard = tuple[Order, Use, str, str]
+# A grant from the queue expires unless it is renewed within this time, so the waiters of a killed proxy block nobody.
+ACKNOWLEDGE_SECONDS, FIRST_RENEWAL_SECONDS = 15, 3
 
-
-class Busy(Denied):
-    """The call lacks room only because of running calls, or until a rate has refilled."""
+Waited = tuple[v1.Hold, list[v1.Blocking]]
 
 
 @dataclass
+class Order:
+    """The terms of one attempt. `by_token` says whether prices of tokens can stand in for the reported cost."""
+
+    scope: str
+    labels: Mapping[str, str]
+    call_id: str
+    least: Use
+    worst: Use
+    ttl: float
+    wait: float
+    by_token: bool
+    is_job: bool
+    is_batch: bool
+    may_fail_open: bool
+
+
+class Grant(NamedTuple):
+    """`covered` has the amounts that the quotas cover, if they are less than the worst case. Its cost is LiteLLM's."""
+
+    hold: Hold | Pass
+    covered: Mapping[str, Decimal] = {}
+    warnings: Sequence[v1.Blocking] = ()
+    budget: str = ""
+
+
+def _reservation(order: Order) -> v1.ReserveRequest:
+    least, worst = amounts(order.least.tokens), amounts(order.worst.tokens)
+    # One cached token makes the ledger demand its price. Embeddings have neither output nor a cache.
+    worst["cached_tokens"] = max(least["cached_tokens"], min(worst["output_tokens"], 1))
+    worst["connections"] = int(not order.is_batch)
+    request = v1.ReserveRequest(mode=v1.MODE_OVERDRAFT, optional_resources=OPTIONAL, report_budget=True)
+    for name, amount in worst.items():
+        if amount:
+            minimum = min(least.get(name) or 1, amount)
+            request.lines.add(scope=order.scope, resource=name, amount=str(amount), minimum=str(minimum))
+    request.labels.update(order.labels)
+    request.job, request.ttl_ms, request.cost = order.call_id, milliseconds(order.ttl), encode_cost(order.worst.cost)
+    if order.worst.cost:
+        request.minimum_cost = encode_cost(min(order.least.cost or LEAST_COST, order.worst.cost))
+    if order.wait >= 0.001:
+        request.wait_ms = milliseconds(order.wait)
+        if not order.is_job:
+            request.acknowledge_within_ms = milliseconds(ACKNOWLEDGE_SECONDS)
+    return request
+
+
 class Admission:
-    """`limit` is the output limit that the provider must get. A batch is many calls, so it may not overdraw."""
+    def __init__(self, client: AsyncClient, meter: Meter) -> None:
+        self._client, self._meter, self._queue = client, meter, Queue(client)
 
-    meter: Meter
-    order: Order
-    estimate: Estimate
-    batch: Use | None
-    deadline: float
-    limit: int | None = None
-    pause: float = 0
-    ticket: Hold | None = None
-    ticket_suffix: str = ""
-
-    async def run(self, check_caller: Callable[[], Awaitable[None]], waiting: AbstractContextManager[None]) -> Hold:
-        """A waiter polls, since the running calls may be another worker's."""
-        with ExitStack() as stack:
-            stack.callback(self._return_ticket)
-            while True:
-                try:
-                    return await self._try()
-                except Busy:
-                    if (left := self.deadline - time.time()) <= 0:
-                        raise
-                if not self.pause:
-                    stack.enter_context(waiting)
-                self.pause = min(1.5 * self.pause or FIRST_PAUSE_SECONDS, LONGEST_PAUSE_SECONDS)
-                await asyncio.sleep(min(left, self.pause * random.uniform(0.5, 1)))
-                await check_caller()
-
-    async def _admit(self, use: Use) -> Hold:
-        if self.pause:
-            # The ledger would record each denial, but no dry run.
-            await self.meter.check(self.order, use)
-        return await self.meter.admit(self.order, use)
-
-    async def _try(self) -> Hold:
-        self.limit = None
+    async def admit(
+        self, order: Order, while_connected: Callable[[Coroutine[Any, Any, Waited]], Coroutine[Any, Any, Waited]]
+    ) -> Grant:
+        """The hold is renewed until the meter settles it. `while_connected` runs a wait, and may end it."""
+        request = _reservation(order)
         try:
-            return await self._admit(self.batch or self.estimate.worst())
-        except Denied as error:
-            denial = error
-        try:
-            if self.batch:
-                raise denial
-            self.limit = await self._output_limit()
-            return await self._overdraw(denial)
-        except Denied as error:
-            self._return_ticket()
-            if not all(map(self._will_fit, error.rejection.denied.blocking)):
+            answer = await self._client._reserve_or_release(request)
+        except QuorateError as error:
+            if not (error.is_outage and order.may_fail_open):
                 raise
-            denial = error
-        except Rejected as error:
-            if error.reason != TAKEN:
-                raise
-        raise Busy(str(denial), denial.reason, denial.rejection)
-
-    async def _output_limit(self) -> int | None:
-        """All that the quotas cover when no other call runs, if that is less than the model's maximum."""
-        estimate = self.estimate
+            if error.reason != "CIRCUIT_OPEN":
+                logger.warning("calls pass without admission, and are charged later: %s", error)
+            key, has_cost = f"litellm-{uuid.uuid4().hex}", order.worst.cost is not None
+            return Grant(Pass(key, order.scope, has_cost, order.labels, order.call_id, int(time.time() * 1000)))
+        terms, held_cost, warnings = answer.overdraft, answer.held_cost, list(answer.warnings)
         try:
-            if estimate.can_limit:
-                await self.meter.check(self.order, estimate.least(estimate.output))
-        except Denied as denial:
-            covered = (
-                estimate.output * _idle_room(quota) / Decimal(quota.requested)
-                for quota in denial.rejection.denied.blocking
-                if quota.resource in ("cost_usd", "output_tokens") and quota.shortfall
-            )
-            return estimate.lowered(int(min(covered, default=estimate.output)))
-        return None
-
-    async def _overdraw(self, denial: Denied) -> Hold:
-        """The overdraft of one label value if that suffices, or else that of the scope. Each excludes the other."""
-        least = self.estimate.least()
-        with suppress(Denied):
-            if hold := await self._overdraw_label(least, denial):
-                return hold
-        has_cost = await self._check_turn(least)
-        rivals = [OVERDRAFT + self._suffix(label) for label in LABELS if label in self.order.labels]
-        return await self._take(least, OVERDRAFT, await self._plan_guards(has_cost), rivals)
-
-    async def _overdraw_label(self, least: Use, denial: Denied) -> Hold | None:
-        """If only the caps on one label lack room, the other limits can hold the worst case under unused values."""
-        blocking, worst, count = denial.rejection.denied.blocking, self.estimate.worst(self.limit), 1
-        if not any(map(self._label, blocking)):
-            return None
-        try:
-            await self.meter.check(self.order, worst)
-        except Denied as error:
-            blocking = error.rejection.denied.blocking
-            count += max(map(_whole_caps, blocking))
-        label, *others = set(map(self._label, blocking))
-        if not label or others or count > MOST_PARTS or not await self._is_free(least, OVERDRAFT):
-            return None
-        suffix, order = self._suffix(label), self._terms()
-        has_cost = await self._check_turn(least, suffix)
-        tokens = Tokens(*(math.ceil(amount / count) for amount in worst.tokens))
-        part = Use(tokens, worst.cost and exact(float(worst.cost) / count))
-        orders = [replace(order, labels={**order.labels, label: uuid.uuid4().hex}) for _ in range(count)]
-        plan = [(terms, part, "", order.scope) for terms in orders] + await self._plan_guards(has_cost)
-        return await self._take(least, OVERDRAFT + suffix, plan, [OVERDRAFT])
-
-    def _label(self, quota: v1.Blocking) -> str:
-        """Of a cap on the scope itself. Prices can depend on the labels of the model, so a guard must keep those."""
-        label = quota.selector.partition("=")[0]
-        return label if label in LABELS and label in self.order.labels and quota.scope == self.order.scope else ""
-
-    def _suffix(self, label: str) -> str:
-        """A value can be as long as a whole name."""
-        return f"-{label}-{hashlib.sha256(self.order.labels[label].encode()).hexdigest()[:16]}"
-
-    async def _take(self, least: Use, name: str, plan: list[Guard], rivals: Sequence[str]) -> Hold:
-        guards = list[int]()
-        await self._check_names(least, rivals)
-        # The hold shares this list, so each guard is renewed and released with it.
-        hold = await self.meter.admit(self._terms(), least, name, guards)
-        try:
-            # Of two rivals that race, at least one sees the other.
-            await self._check_names(least, rivals)
-            for guard in plan:
-                guards += [(await self.meter.reserve(*guard)).hold_id]
+            if has_waited := answer.hold_ended or not terms.pricing:
+                held, warnings = await while_connected(self._queue.wait(answer.hold_id, answer.revision))
+                if held.state != v1.HOLD_STATE_HELD:
+                    raise await self._denial(request)
+                terms, held_cost = held.overdraft, next((it.held for it in held.lines if it.resource == "cost_usd"), "")
+            has_cost = terms.pricing == v1.PRICING_REPORTED_COST
+            if not (has_cost or (order.by_token and terms.pricing == v1.PRICING_LIST_PRICES)):
+                raise Rejected("neither LiteLLM nor the ledger prices this call", "PRICE_REQUIRED")
         except BaseException:
-            # The next try needs this room.
-            await asyncio.wait([self.meter.settle(hold, Use())], timeout=WAIT_SECONDS)
+            self._meter.settle(Hold(answer.hold_id, order.scope, False), Use())
             raise
-        return hold
+        if not order.is_job:
+            self._meter.keep_alive(answer.hold_id, order.ttl, FIRST_RENEWAL_SECONDS if has_waited else order.ttl)
+        covered = {name: Decimal(amount) for name, amount in terms.covered.items()}
+        if "cost_usd" in covered and order.worst.cost:
+            # The ledger's amounts include the markup.
+            covered["cost_usd"] *= order.worst.cost / Decimal(held_cost)
+        budget = "" if has_waited else answer.remaining_budget
+        return Grant(Hold(answer.hold_id, order.scope, has_cost), covered, warnings, budget)
 
-    async def _check_names(self, least: Use, names: Sequence[str]) -> None:
-        """The ledger rejects a taken name before it looks for room."""
-        for name in names:
-            with suppress(Denied):
-                await self.meter.check(self.order, least, name)
-
-    async def _is_free(self, least: Use, name: str) -> bool:
-        try:
-            await self._check_names(least, [name])
-        except Rejected as error:
-            if error.reason != TAKEN:
-                raise
-            return False
-        return True
-
-    async def _check_turn(self, least: Use, suffix: str = "") -> bool:
-        """Whether its cost is charged. The ticket keeps an agent's next call from overtaking the waiters each time."""
-        if suffix != self.ticket_suffix:
-            self._return_ticket()
-        if not self.ticket:
-            await self.meter.check(self.order, least, NEXT + suffix)
-        try:
-            return bool((await self.meter.check(self.order, least, OVERDRAFT + suffix)).held_cost)
-        except Rejected as error:
-            if error.reason == TAKEN and self.pause and not self.ticket:
-                self.ticket = await self.meter.admit(self._brief(), _token(least), NEXT + suffix)
-                self.ticket_suffix = suffix
-            raise
-
-    def _return_ticket(self) -> None:
-        if self.ticket:
-            self.meter.settle(self.ticket, Use())
-            self.ticket = None
-
-    def _terms(self) -> Order:
-        return self.order if self.order.is_job else self._brief()
-
-    def _brief(self) -> Order:
-        return replace(self.order, ttl=min(self.order.ttl, OVERDRAFT_TTL_SECONDS), is_job=False)
-
-    async def _plan_guards(self, has_cost: bool) -> list[Guard]:
-        """The scope above holds the worst case. If it cannot, this call is its one overdraft too, and so on upward."""
-        scope, worst, plan = self.order.scope, self.estimate.worst(self.limit), list[Guard]()
-        while scope := scope.rpartition("/")[0]:
-            try:
-                return plan + await self._guard(worst, "", scope, has_cost)
-            except Denied:
-                plan += await self._guard(_token(worst), OVERDRAFT, scope, has_cost)
-        return plan
-
-    async def _guard(self, use: Use, name: str, scope: str, has_cost: bool) -> list[Guard]:
-        """It holds only money where the markup or the quotas of tokens begin below the scope."""
-        for form in (use, Use(Tokens(), use.cost)) if use.cost else (use,):
-            try:
-                answer = await self.meter.check(self.order, form, name, scope)
-                if form is not use or bool(answer.held_cost) == has_cost:
-                    return [(self._terms(), form, name, scope)]
-            except Rejected as error:
-                if isinstance(error, Denied) or error.reason == TAKEN:
-                    raise
-        # The key has no grant there, or nothing limits it.
-        return []
-
-    def _will_fit(self, quota: v1.Blocking) -> bool:
-        if quota.rule == v1.RULE_RATE:
-            return quota.waiting_can_help and quota.fits_at_ms / 1000 < self.deadline
-        if quota.rule == v1.RULE_HIDDEN:
-            # It has no figures, but running calls hold their room for one TTL at most.
-            return quota.waiting_can_help and quota.fits_at_ms / 1000 <= time.time() + self.order.ttl
-        return _idle_room(quota) >= Decimal(quota.requested)
-
-
-def _token(use: Use) -> Use:
-    """The least that a name can be held with."""
-    return Use(Tokens(1), use.cost and LEAST_COST)
-
-
-def _whole_caps(quota: v1.Blocking) -> int:
-    """How often the request fills the cap of an unused value."""
-    is_capped = quota.selector.endswith("=*") and Decimal(quota.limit or 0)
-    return int(Decimal(quota.requested) / Decimal(quota.limit)) if is_capped else 0
-
-
-def _idle_room(quota: v1.Blocking) -> Decimal:
-    if quota.rule == v1.RULE_RATE:
-        return Decimal(quota.limit)
-    return Decimal(quota.requested) - Decimal(quota.shortfall) + Decimal(quota.held)
+    async def _denial(self, request: v1.ReserveRequest) -> Denied:
+        """Why a wait has ended without a grant. A dry run raises a denial with the windows and times of its limits."""
+        request.ClearField("wait_ms")
+        request.ClearField("acknowledge_within_ms")
+        await self._client.call(rpc.Ledger.Check, request)
+        return Denied("the wait has ended", "WAIT_EXPIRED")

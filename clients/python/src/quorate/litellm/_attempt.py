@@ -1,9 +1,9 @@
 """One attempt at a model: its admission, and what it has used."""
 
 import time
+from collections.abc import Coroutine
 from dataclasses import dataclass
 from decimal import Decimal
-from functools import partial
 from http import HTTPStatus
 from typing import Any
 
@@ -12,18 +12,18 @@ from litellm.cost_calculator import get_usage_object
 from litellm.types.utils import ModelResponse, Usage
 
 from .. import Denied, QuorateError
-from ._admission import Admission
+from ._admission import Admission, Order, Waited
 from ._batch import estimate_batch
 from ._call_types import BY_TOKEN, INTERACTION
-from ._deployments import deployment_id, model_group, without_slot
+from ._deployments import deployment_id, deployment_labels, without_slot
 from ._estimate import Estimate
 from ._internals import BACKGROUND, BATCH, GEMINI, MESSAGES
 from ._jobs import JOB_SECONDS, Deployment, Job, find_deployment, parameters
-from ._meter import Hold, Meter, Order, Use
+from ._meter import Hold, Pass, Use
 from ._model import Model
-from ._refusal import Refusal, answer_to, check_request
+from ._refusal import Refusal, answer_to, check_request, warning
 from ._request import Request
-from ._settings import Settings
+from ._settings import Settings, label_value
 from ._tokens import Tokens, answered, get, read, reported, wrote_cache
 
 # Where LiteLLM notes the usage of a stream that broke, or that a guardrail blocked.
@@ -40,7 +40,7 @@ class Attempt:
     log: Any
     call_type: str
     estimate: Estimate
-    hold: Hold
+    hold: Hold | Pass
     labels: dict[str, str]
     deployment: Deployment | None
     batch_input: Use | None
@@ -113,6 +113,7 @@ class Attempt:
 
     def job(self, job_id: str) -> Job:
         assert self.deployment
+        assert isinstance(self.hold, Hold)
         unknown = self.batch_input or self.guess(0)
         return Job(self.hold, unknown, self.call_type, job_id, self.deployment, time.time() + JOB_SECONDS)
 
@@ -121,42 +122,58 @@ class Attempt:
 
 
 async def admit(
-    meter: Meter, settings: Settings, request: Request, call: dict[str, Any], call_type: str, wait: float
+    admission: Admission, settings: Settings, request: Request, call: dict[str, Any], call_type: str, wait: float
 ) -> Attempt:
     """Raises `Refusal`. Adds an output limit to `call` if the quotas cannot cover the model's maximum."""
     request.budget = ""
     request.headers.clear()
+    log = call["litellm_logging_obj"]
     try:
         model = Model(call)
-        request.labels["model"] = model.label
         check_request(call)
         if helpers := ANSWER_HELPERS.get(call_type):
             helpers.load()
         estimate = Estimate(call, call_type, model, settings.output_tokens)
         deployment = _job_deployment(call, call_type)
-        request.labels.pop("model_group", None)
-        if group := model_group(deployment[0] if deployment else deployment_id(call), model.label):
-            request.labels["model_group"] = group
-        labels, batch, shown = dict(request.labels), None, None
+        labels = deployment_labels(deployment[0] if deployment else deployment_id(call), model.label) | request.labels
+        batch, shown = None, None
         if deployment and call_type == "acreate_batch":
+            # A batch is many calls, so its minimum is its worst case.
             batch, shown = await estimate_batch(call, parameters(deployment), settings.output_tokens)
-        ttl, on_budget = JOB_SECONDS if deployment else settings.ttl, partial(setattr, request, "budget")
-        order = Order(request.scope, labels, ttl, call_type in BY_TOKEN, bool(deployment), on_budget)
-        admission = Admission(meter, order, estimate, batch, time.time() + wait)
-        hold = await admission.run(request.check_caller, without_slot(deployment_id(call)))
+        order = Order(
+            request.scope,
+            labels,
+            label_value(str(log.litellm_call_id or "")),
+            least=batch or estimate.least(),
+            worst=batch or estimate.worst(),
+            ttl=JOB_SECONDS if deployment else settings.ttl,
+            wait=wait - request.waited,
+            by_token=call_type in BY_TOKEN,
+            is_job=bool(deployment),
+            is_batch=bool(batch),
+            may_fail_open=not deployment and settings.fails_open(request.scope),
+        )
+
+        async def while_connected(waiting: Coroutine[Any, Any, Waited]) -> Waited:
+            with without_slot(deployment_id(call)):
+                return await request.while_connected(waiting)
+
+        grant = await admission.admit(order, while_connected)
     except HTTPException as error:
         raise Refusal(error) from None
     except (ValueError, TypeError) as error:
         raise Refusal(HTTPException(400, str(error))) from None
     except QuorateError as error:
-        answer, request.budget = answer_to(error, model.label), ""
+        answer = answer_to(error, model.label, request.scope)
         request.headers.update(answer.headers or {})
-        is_capped = isinstance(error, Denied) and any(quota.window or quota.selector for quota in error.blocking)
-        raise Refusal(answer, fall_back=settings.fallback and is_capped) from None
-    if admission.limit:
-        call.update(estimate.limit(admission.limit))
-        request.headers["x-quorate-max-tokens"] = str(admission.limit)
-    return Attempt(request, call["litellm_logging_obj"], call_type, estimate, hold, labels, deployment, shown)
+        raise Refusal(answer, fall_back=settings.fallback and isinstance(error, Denied)) from None
+    request.budget = grant.budget
+    if text := warning(grant.warnings, request.scope):
+        request.headers["x-quorate-warning"] = text
+    if grant.covered and (limit := estimate.lowered(grant.covered)):
+        call.update(estimate.limit(limit))
+        request.headers["x-quorate-max-tokens"] = str(limit)
+    return Attempt(request, log, call_type, estimate, grant.hold, labels, deployment, shown)
 
 
 def _job_deployment(call: dict[str, Any], call_type: str) -> Deployment | None:

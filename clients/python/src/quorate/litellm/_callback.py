@@ -11,12 +11,13 @@ from litellm.integrations.custom_guardrail import is_guardrail_intervention
 from litellm.integrations.custom_logger import CustomLogger
 from litellm.proxy.proxy_server import app
 
+from ._admission import Admission
 from ._attempt import Attempt, admit
 from ._call_types import ALLOWED, DEFAULT_MODERATION, GENERATIVE, GOOGLE, INTERACTION, METERED
 from ._caps import CapCheck
 from ._internals import GEMINI, MESSAGES
 from ._jobs import RUNNING, Jobs
-from ._meter import REPORT_WAIT_SECONDS, WAIT_SECONDS, Meter, Use, spawn
+from ._meter import REPORT_WAIT_SECONDS, WAIT_SECONDS, Hold, Meter, Use, spawn
 from ._prompt import remember
 from ._refusal import Refusal, check_request
 from ._request import Middleware, Request, current, not_metered
@@ -25,6 +26,8 @@ from ._tokens import get
 
 # These routes try the loggers with a mock call, which reaches no model.
 LOGGER_TESTS = ("/key/health", "/health/services")
+# How long a call may take to report its use if it runs on after its request was answered.
+RUN_ON_SECONDS = 600
 
 
 class QuorateCallback(CustomLogger):
@@ -32,6 +35,7 @@ class QuorateCallback(CustomLogger):
         super().__init__()
         self._settings = settings
         self._meter = Meter(settings.client, settings.spool)
+        self._admission = Admission(settings.client, self._meter)
         self._jobs = Jobs(self._meter, settings.spool)
         self._caps = CapCheck(settings)
         # By the id of the logging object, which a call shares with its retries and fallbacks.
@@ -87,8 +91,9 @@ class QuorateCallback(CustomLogger):
             kwargs["model"] = DEFAULT_MODERATION
         # A further call of a request, as for a guardrail, must not wait for the call that waits for it.
         wait = min(self._settings.wait, REPORT_WAIT_SECONDS) if self._of_request() else self._settings.wait
-        attempt = self._open[id(log)] = await admit(self._meter, self._settings, request, kwargs, name, wait)
-        self._caps.on_admission(request.scope)
+        attempt = self._open[id(log)] = await admit(self._admission, self._settings, request, kwargs, name, wait)
+        if isinstance(attempt.hold, Hold):
+            self._caps.on_admission(request.scope)
         if request.has_ended:
             self._on_end(attempt)
         else:
@@ -184,7 +189,7 @@ class QuorateCallback(CustomLogger):
     async def _await_log(self, attempt: Attempt) -> None:
         request, pause = attempt.request, 0.002
         with suppress(TimeoutError):
-            async with asyncio.timeout(self._settings.ttl if attempt.may_run_on() else REPORT_WAIT_SECONDS):
+            async with asyncio.timeout(RUN_ON_SECONDS if attempt.may_run_on() else REPORT_WAIT_SECONDS):
                 while self._is_open(attempt) and not attempt.logged():
                     await asyncio.sleep(pause := min(2 * pause, 0.5))
         if self._is_open(attempt):
@@ -193,7 +198,8 @@ class QuorateCallback(CustomLogger):
     async def _settle(self, attempt: Attempt, use: Use) -> None:
         if self._take(attempt):
             settlement = self._meter.settle(attempt.hold, use, labels=attempt.labels)
-            await asyncio.wait([settlement], timeout=WAIT_SECONDS)
+            if isinstance(attempt.hold, Hold):
+                await asyncio.wait([settlement], timeout=WAIT_SECONDS)
             attempt.request.budget = settlement.result() if settlement.done() else ""
 
     def _is_open(self, attempt: Attempt) -> bool:

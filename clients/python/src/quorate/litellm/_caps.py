@@ -6,7 +6,7 @@ from difflib import get_close_matches
 
 from .. import QuorateError, rpc, v1
 from ._deployments import deployments, serves
-from ._meter import spawn
+from ._meter import OPTIONAL, spawn
 from ._model import LISTED_AS_FREE
 from ._settings import LABELS, Settings
 from ._spool import logger
@@ -14,7 +14,8 @@ from ._tokens import Tokens
 
 INTERVAL_SECONDS = 600
 MODEL_LABELS = ("model", "model_group")
-RESOURCES = ("cost_usd", *Tokens._fields)
+KNOWN_LABELS = (*LABELS, *MODEL_LABELS, "team")
+RESOURCES = ("cost_usd", *OPTIONAL, *Tokens._fields)
 
 
 class CapCheck:
@@ -49,11 +50,11 @@ class CapCheck:
         label, _, value = selector.partition("=")
         if label in LABELS and label not in self._settings.label_names:
             return f"add {label} to QUORATE_LITELLM_LABELS"
-        if label not in (*LABELS, *MODEL_LABELS):
+        if label not in KNOWN_LABELS:
             # An unrelated label may come from another client.
-            similar = get_close_matches(label.lower(), (*LABELS, *MODEL_LABELS), n=1, cutoff=0.8)
+            similar = get_close_matches(label.lower(), KNOWN_LABELS, n=1, cutoff=0.8)
             return f"its label is spelled {similar[0]}" if similar else None
-        if label in LABELS or value == "*":
+        if label not in MODEL_LABELS or value == "*":
             return None
         known = deployments()
         groups = {group for group, _ in known}

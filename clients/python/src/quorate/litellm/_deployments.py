@@ -47,15 +47,18 @@ def without_slot(deployment: str | None) -> Iterator[None]:
             slots.in_flight += 1
 
 
-def model_group(deployment: str | None, model: str) -> str | None:
+def deployment_labels(deployment: str | None, model: str) -> dict[str, str]:
     """LiteLLM's own `model_group` would not do: it repeats the alias, id or provider's name that the caller gave."""
     router = proxy_server.llm_router
     entry = router and deployment and router.get_model_info(deployment)
-    group, served = _labels(entry) if entry else ("", "")
-    if served == model:
-        return group
-    # A wildcard must not lead around the cap on a group with the same model.
-    return next((name for name, served in deployments() if served == model), group or None)
+    if router and not (entry and _labels(entry)[1] == model):
+        # A wildcard must not lead around the caps on a group with the same model.
+        entry = next((other for other in router.model_list if _labels(other)[1] == model), entry)
+    if not entry:
+        return {"model": model}
+    added = get(entry, "model_info", "quorate_labels") or {}
+    labels = {str(name): label_value(str(value)) for name, value in dict(added).items()}
+    return labels | {"model": model, "model_group": _labels(entry)[0]}
 
 
 def serves(model: str, by_wildcard: bool) -> bool:

@@ -2,6 +2,7 @@
 
 import math
 from collections.abc import Mapping
+from decimal import Decimal
 from typing import Any
 
 from litellm.types.utils import ModelResponse, Usage
@@ -51,9 +52,15 @@ class Estimate:
         self.output = (limit or 0) if has_limit else default_output or model.max_output or UNKNOWN_LIMIT
         self.can_limit = limit is None and bool(GENERATIVE.get(call_type))
 
-    def lowered(self, covered: int) -> int | None:
-        """The output limit for a budget that covers so many tokens."""
-        limit = max(covered, LEAST_OUTPUT + self._thinking_budget())
+    def lowered(self, covered: Mapping[str, Decimal]) -> int | None:
+        """The output limit for quotas that cover only these amounts of the worst case."""
+        if not self.can_limit:
+            return None
+        most_output = Decimal(self.output * self._choices)
+        outputs = [covered.get("output_tokens", most_output), covered.get("tokens", Decimal("inf")) - self.known]
+        if "cost_usd" in covered and (cost := self.least(self.output).cost):
+            outputs.append(most_output * covered["cost_usd"] / cost)
+        limit = max(int(min(outputs) / self._choices), LEAST_OUTPUT + self._thinking_budget())
         window, most = self.model.max_input, self.model.max_output or 0
         # A provider rejects a limit that overflows the context window, which then bounds the answer by itself.
         if window and self._prompt.known + self._prompt.further * (most >= window) + limit > window:
@@ -67,11 +74,11 @@ class Estimate:
             return {parent: {**(self._request.get(parent) or {}), field: output}}
         return dict.fromkeys([name for name in OUTPUT_LIMITS if self._request.get(name)] or [field], output)
 
-    def ceiling(self, output: int | None = None) -> Tokens:
-        return Tokens(self._most, (output or self.output) * self._choices)
+    def ceiling(self) -> Tokens:
+        return Tokens(self._most, self.output * self._choices)
 
-    def worst(self, output: int | None = None) -> Use:
-        return self._use(self.ceiling(output), is_worst=True)
+    def worst(self) -> Use:
+        return self._use(self.ceiling(), is_worst=True)
 
     def least(self, output: int = 1) -> Use:
         """The input that the request shows, read from the provider's cache if it may be there."""

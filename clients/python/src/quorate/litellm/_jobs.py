@@ -80,7 +80,7 @@ class Jobs:
 
     def resume(self, scope: str | None = None) -> None:
         def adopt(row: list[Any]) -> None:
-            job = Job(Hold(*row[0]), Use.decode(*row[1]), *row[2:])
+            job = Job(Hold(*row[0][:3]), Use.decode(*row[1]), *row[2:])
             if job.hold.id not in self._running and scope in (None, job.hold.scope):
                 self.follow(job)
 

@@ -1,21 +1,24 @@
-"""Holds an estimate for each attempt at a model, and settles it. Knows nothing of LiteLLM's hooks."""
+"""Keeps the holds of running calls alive, and charges each call once. Knows nothing of LiteLLM's hooks."""
 
 import asyncio
-from collections.abc import Callable, Coroutine, Mapping, Sequence
+from collections.abc import Coroutine, Mapping
 from contextlib import suppress
 from contextvars import Context
-from dataclasses import dataclass
 from decimal import Decimal
 from typing import Any, NamedTuple, Self, TypeVar
 
-from .. import AsyncClient, Fault, Line, OutcomeUnknown, QuorateError, Rejected, rpc, v1
-from .._amounts import encode, encode_cost, milliseconds
+from .. import AsyncClient, Fault, OutcomeUnknown, QuorateError, Rejected, rpc, v1
+from .._amounts import encode_cost
 from .._hold import RENEWALS_PER_TTL
 from .._resolver import GONE
 from ._spool import Spool, logger
 from ._tokens import Tokens
 
-RETRY_SECONDS = 1
+# These count only under a quota.
+OPTIONAL = ("api_calls", "connections", "tokens")
+RETRY_SECONDS, RETRIES_AT_ONCE = 1, 16
+# A late charge can meet a lock, a full table of keys, or a ledger whose clock has not reached its time yet.
+PASSING, PASSING_SECONDS = ("LOCKED", "KEY_TABLE_FULL", "MALFORMED"), 60
 # A response waits so long for the ledger, so that the user's next call finds the unused estimate returned.
 WAIT_SECONDS = 2
 # After the end of a stream, LiteLLM has so long to report the use.
@@ -46,43 +49,47 @@ class Use(NamedTuple):
 
 
 class Hold(NamedTuple):
-    """With `has_cost`, the reported cost is charged, and not the prices. `guards` are its holds in scopes above."""
+    """With `has_cost`, the reported cost is charged, and not the prices."""
 
     id: int
     scope: str
     has_cost: bool
-    guards: Sequence[int] = ()
 
 
-@dataclass
-class Order:
-    """The terms of an attempt's holds. `by_token` says whether prices of tokens can stand in for the reported cost."""
+class Pass(NamedTuple):
+    """Stands in for the hold of a call that passed during an outage. Its `id` is the idempotency key of its charge."""
 
+    id: str
     scope: str
+    has_cost: bool
     labels: Mapping[str, str]
-    ttl: float
-    by_token: bool
-    is_job: bool
-    on_budget: Callable[[str], object]
+    call_id: str
+    time_ms: int
 
 
-def _lines(scope: str, tokens: Tokens) -> list[Line]:
-    lines = [Line(scope, resource, amount) for resource, amount in tokens._asdict().items()]
-    return [line for line in lines if line.amount] or lines[:1]
+def amounts(tokens: Tokens) -> dict[str, int]:
+    """Of one call, by resource."""
+    return {**tokens._asdict(), "tokens": sum(tokens), "api_calls": 1}
+
+
+def _lines(scope: str, tokens: Tokens) -> list[v1.HoldAmount]:
+    used = [(name, amount) for name, amount in amounts(tokens).items() if amount or not any(tokens)]
+    return [v1.HoldAmount(scope=scope, resource=name, amount=str(amount)) for name, amount in used]
 
 
 class Meter:
     def __init__(self, client: AsyncClient, spool: Spool) -> None:
         self._client = client
         self._spool = spool
-        self._can_commit = False
-        self._renewals: dict[int, asyncio.Task[None]] = {}
+        self._renewals: dict[int | str, asyncio.TimerHandle] = {}
+        # A long outage may leave many thousands of charges.
+        self._retries = asyncio.Semaphore(RETRIES_AT_ONCE)
 
     def resume(self) -> None:
         self._spool.replay("*.charge", self._replay)
 
     def _replay(self, row: Any, has_waited: bool = False) -> None:
-        hold, use = Hold(*row[0]), Use.decode(*row[1])
+        hold, use = Pass(*row[0]) if isinstance(row[0][0], str) else Hold(*row[0][:3]), Use.decode(*row[1])
         if has_waited or not use.estimated:
             spawn(self._settle(hold, use, True))
         else:
@@ -91,118 +98,90 @@ class Meter:
                 2 * REPORT_WAIT_SECONDS, self._spool.replay, f"{hold.id}.charge", lambda it: self._replay(it, True)
             )
 
-    async def check(self, order: Order, use: Use, name: str = "", scope: str = "") -> v1.ReserveResponse:
-        return await self.reserve(order, use, name, scope, is_dry_run=True)
+    def keep_alive(self, hold_id: int, ttl: float, within: float) -> None:
+        """Renews a hold until it is settled, since a call that outlived its hold would no longer count."""
 
-    async def reserve(
-        self, order: Order, use: Use, name: str = "", scope: str = "", is_dry_run: bool = False
-    ) -> v1.ReserveResponse:
-        # One cached token makes the ledger demand its price. Embeddings have neither output nor a cache.
-        tokens, scope = use.tokens, scope or order.scope
-        lines = _lines(scope, tokens._replace(cached_tokens=tokens.cached_tokens or min(tokens.output_tokens, 1)))
-        if not any(tokens):
-            lines, use = [Line(scope, "cost_usd", encode_cost(use.cost))], Use(cost=None)
-        request = v1.ReserveRequest(lines=encode(v1.Line, lines), labels=order.labels, name=name, report_budget=True)
-        request.ttl_ms, request.cost = milliseconds(order.ttl), encode_cost(use.cost)
-        if is_dry_run:
-            return await self._client.call(rpc.Ledger.Check, request)
-        return await self._client._reserve_or_release(request)
+        async def renew() -> None:
+            # An expired hold can still be charged.
+            with suppress(QuorateError):
+                await self._client.renew(hold_id, ttl)
 
-    async def admit(self, order: Order, estimate: Use, name: str = "", guards: Sequence[int] = ()) -> Hold:
-        """Reserves, makes sure that the call can be charged, and renews the hold until it is settled."""
-        unpriced = Rejected("neither LiteLLM nor the ledger prices this call", "PRICE_REQUIRED")
-        # Only a request with a cost learns whether the ledger charges that cost.
-        answer = await self.reserve(order, estimate._replace(cost=estimate.cost or Decimal(0)), name)
-        hold = Hold(answer.hold_id, order.scope, bool(answer.held_cost), guards)
-        try:
-            if needs_price := hold.has_cost and estimate.cost is None:
-                await self._client.release(hold.id)
-                answer = await self.reserve(order, estimate, name)
-                hold = Hold(answer.hold_id, order.scope, False, guards)
-            if not (hold.has_cost or order.by_token):
-                raise unpriced
-            if needs_price or not self._can_commit:
-                charged = await self._check_commit(hold)
-                if needs_price and not charged:
-                    raise unpriced
-        except BaseException:
-            self.settle(hold, Use())
-            raise
-        order.on_budget(answer.remaining_budget)
-        if not order.is_job:
-            self._renewals[hold.id] = Context().run(spawn, self._renew(hold, order.ttl))
-        return hold
+        def tick() -> None:
+            self.keep_alive(hold_id, ttl, ttl)
+            spawn(renew())
 
-    async def _renew(self, hold: Hold, ttl: float) -> None:
-        """A call that outlived its hold would no longer count."""
-        while True:
-            await asyncio.sleep(ttl / RENEWALS_PER_TTL)
-            for hold_id in (hold.id, *hold.guards):
-                # An expired hold can still be charged.
-                with suppress(QuorateError):
-                    await self._client.renew(hold_id, ttl)
+        delay = min(ttl / RENEWALS_PER_TTL, within)
+        self._renewals[hold_id] = asyncio.get_running_loop().call_later(delay, tick, context=Context())
 
     def settle(
-        self, hold: Hold, use: Use, is_repeat: bool = False, labels: Mapping[str, str] | None = None
+        self, hold: Hold | Pass, use: Use, is_repeat: bool = False, labels: Mapping[str, str] | None = None
     ) -> asyncio.Task[str]:
         """In a task of its own, which outlasts a cancelled request and an outage. It gives the remaining budget."""
         self.spool(hold, use)
         if renewal := self._renewals.pop(hold.id, None):
             renewal.cancel()
-        return spawn(self._settle(hold, use, is_repeat, labels))
+        return Context().run(spawn, self._settle(hold, use, is_repeat, labels))
 
-    def spool(self, hold: Hold, use: Use) -> None:
+    def spool(self, hold: Hold | Pass, use: Use) -> None:
         """The next start charges `use`, unless the hold is settled or unspooled before."""
         self._spool.write(f"{hold.id}.charge", [hold, use])
 
-    def unspool(self, hold: Hold) -> None:
+    def unspool(self, hold: Hold | Pass) -> None:
         self._spool.remove(f"{hold.id}.charge")
 
-    async def _check_commit(self, hold: Hold) -> Decimal:
-        """A dry run. With a wrong role or a missing resource, calls would pass and cost nothing."""
-        lines, cost = encode(v1.HoldAmount, _lines(hold.scope, Tokens(1, 1, 1))), "0" if hold.has_cost else ""
-        request = v1.CommitRequest(hold_id=hold.id, lines=lines, cost=cost, actual=True, validate_only=True)
-        answer = await self._client.call(rpc.Ledger.Commit, request)
-        self._can_commit = True
-        return Decimal(answer.charged or 0)
-
-    async def _settle(self, hold: Hold, use: Use, is_repeat: bool, labels: Mapping[str, str] | None = None) -> str:
-        """A hold closes once, so a retry needs no request id, which a long outage would outlast."""
-        name, is_synced, is_done, budget = f"{hold.id}.charge", False, True, ""
-        while True:
-            try:
-                budget = await self._close(hold, use, labels)
-                break
-            except Rejected as error:
-                if use == Use() or (is_repeat and error.reason == "HOLD_CLOSED"):
-                    break
-                self._can_commit = False
-                amounts = " ".join(f"{hold.scope}:{name}={count}" for name, count in use.tokens._asdict().items())
-                logger.error("hold %d may not have been charged for %s cost=%s: %r", hold.id, amounts, use.cost, error)
-                # Otherwise the next start tries again, perhaps with a better key.
-                is_done = error.reason in GONE
-                break
-            except (Fault, OutcomeUnknown) as error:
+    async def _settle(
+        self, hold: Hold | Pass, use: Use, is_repeat: bool, labels: Mapping[str, str] | None = None
+    ) -> str:
+        """A hold closes once and a key is used once, so a retry needs no request id, which an outage could outlast."""
+        budget = ""
+        try:
+            if isinstance(hold, Hold):
+                with suppress(Fault, OutcomeUnknown):
+                    budget = await self._close(hold, use, labels)
+                    self.unspool(hold)
+                    return budget
                 is_repeat = True
-                if error.reason != "CIRCUIT_OPEN":
-                    logger.warning("hold %d is not settled yet: %s", hold.id, error)
-            if not is_synced:
-                await self._spool.sync(name)
-                is_synced = True
-            await asyncio.sleep(RETRY_SECONDS)
-        for guard in hold.guards:
-            await self._settle(Hold(guard, hold.scope, False), Use(), True)
-        if is_done:
-            self.unspool(hold)
+            await self._spool.sync(f"{hold.id}.charge")
+            await self._retry(hold, use)
+        except Rejected as error:
+            if not (use == Use() or (is_repeat and error.reason == "HOLD_CLOSED") or error.reason == "KEY_REUSED"):
+                lines = " ".join(f"{hold.scope}:{name}={count}" for name, count in use.tokens._asdict().items())
+                logger.error("hold %s may not have been charged for %s cost=%s: %r", hold.id, lines, use.cost, error)
+                if isinstance(hold, Pass) and error.reason in PASSING:
+                    asyncio.get_running_loop().call_later(PASSING_SECONDS, self.settle, hold, use)
+                if error.reason not in GONE:
+                    # The next start tries again, perhaps with a better key.
+                    return budget
+        self.unspool(hold)
         return budget
 
-    async def _close(self, hold: Hold, use: Use, labels: Mapping[str, str] | None) -> str:
+    async def _retry(self, hold: Hold | Pass, use: Use) -> None:
+        async with self._retries:
+            while True:
+                try:
+                    await self._close(hold, use, None)
+                    return
+                except (Fault, OutcomeUnknown) as error:
+                    if error.reason != "CIRCUIT_OPEN":
+                        logger.warning("hold %s is not settled yet: %s", hold.id, error)
+                await asyncio.sleep(RETRY_SECONDS)
+
+    async def _close(self, hold: Hold | Pass, use: Use, labels: Mapping[str, str] | None) -> str:
         if use == Use():
-            await self._client.release(hold.id)
+            if isinstance(hold, Hold):
+                await self._client.release(hold.id)
             return ""
-        lines, cost = encode(v1.HoldAmount, _lines(hold.scope, use.tokens)), use.cost if hold.has_cost else None
-        request = v1.CommitRequest(hold_id=hold.id, lines=lines, cost=encode_cost(cost), labels=labels, actual=True)
-        request.estimated, request.report_budget = use.estimated, labels is not None
+        terms: dict[str, Any] = {"estimated": use.estimated, "optional_resources": OPTIONAL}
+        terms["cost"] = encode_cost(use.cost if hold.has_cost else None)
+        if isinstance(hold, Pass):
+            # Unlike a commit, a spend has no lines of 0.
+            terms["lines"] = _lines(hold.scope, use.tokens if any(use.tokens) else Tokens(1))
+            spend = v1.ConsumeRequest(key=hold.id, job=hold.call_id, labels=hold.labels, force=True, **terms)
+            spend.used_at_ms = hold.time_ms
+            await self._client.call(rpc.Ledger.Consume, spend)
+            return ""
+        request = v1.CommitRequest(hold_id=hold.id, lines=_lines(hold.scope, use.tokens), labels=labels, **terms)
+        request.actual, request.report_budget = True, labels is not None
         answer = await self._client.call(rpc.Ledger.Commit, request)
         for note in answer.notes:
             logger.warning("hold %d: %s", hold.id, note)

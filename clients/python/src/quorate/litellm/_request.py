@@ -2,12 +2,12 @@
 
 import asyncio
 import re
-from collections.abc import Awaitable, Callable, Collection
-from contextlib import suppress
+import time
+from collections.abc import Awaitable, Callable, Collection, Coroutine
 from contextvars import ContextVar
 from dataclasses import dataclass, field
 from http import HTTPStatus
-from typing import Any
+from typing import Any, TypeVar
 
 from fastapi import HTTPException
 from fastapi.responses import JSONResponse
@@ -18,6 +18,8 @@ from ._tokens import get
 UNMETERED_ROUTES = {"queue": r"/queue/chat/completions/?$", "arun_thread": r"/threads/[^/]+/runs/?$"}
 CLIENT_CLOSED_REQUEST = 499
 LAST_EVENT = re.compile(rb'data: \[DONE]|"(message_stop|finishReason|response\.completed|response\.incomplete)"')
+
+Result = TypeVar("Result")
 
 
 @dataclass
@@ -31,6 +33,8 @@ class Request:
     labels: dict[str, str] = field(default_factory=dict)
     is_unmetered: bool = False
     has_own_timeout: bool = False
+    # The seconds that its attempts have spent in the queue.
+    waited: float = 0
     budget: str = ""
     headers: dict[str, str] = field(default_factory=dict)
     status: int = 0
@@ -53,12 +57,25 @@ class Request:
         """Whether a stream has ended early. Many callers hang up as soon as they have its last event."""
         return self.is_stream and not self.is_complete and not LAST_EVENT.search(b"".join(self.sent[-2:]))
 
-    async def check_caller(self) -> None:
+    async def while_connected(self, waiting: Coroutine[Any, Any, Result]) -> Result:
         """LiteLLM would make the call for a caller that has hung up while it waited."""
-        with suppress(TimeoutError):
-            async with asyncio.timeout(0.01):
-                if self.receive and not self.has_ended and (await self.receive())["type"] == "http.disconnect":
-                    raise HTTPException(CLIENT_CLOSED_REQUEST, "the caller has hung up")
+        work, hang_up, start = asyncio.create_task(waiting), asyncio.create_task(self._hang_up()), time.monotonic()
+        try:
+            await asyncio.wait([work, hang_up], return_when=asyncio.FIRST_COMPLETED)
+            if hang_up.done() and hang_up.result():
+                raise HTTPException(CLIENT_CLOSED_REQUEST, "the caller has hung up")
+            return await work
+        finally:
+            work.cancel()
+            hang_up.cancel()
+            self.waited += time.monotonic() - start
+
+    async def _hang_up(self) -> bool:
+        """False for a request that has its answer, such as one that LiteLLM runs in the background."""
+        while self.receive and not self.has_ended:
+            if (await self.receive())["type"] == "http.disconnect":
+                return not (self.has_ended or self.is_complete)
+        return False
 
     @property
     def key(self) -> Any:

@@ -2,7 +2,6 @@
 
 import hashlib
 import re
-import string
 import unicodedata
 from collections.abc import Mapping
 from functools import cache
@@ -16,7 +15,8 @@ from ._spool import Spool, logger
 from ._tokens import get
 
 # LiteLLM takes these from the authenticated key. Callers choose `end_user_id` and `key_alias` themselves.
-IDENTITIES = ("user_id", "team_id", "org_id")
+IDENTITIES = ("user_id", "user_email", "team_id", "team_alias", "org_id")
+FIELD, LITERAL = re.compile(r"\{([^{}]*)}"), re.compile(r"'[^'/]+'")
 LABELS = ("key", "customer", "session")
 LABEL_BYTES = 255
 # LiteLLM's `user_id` for the master key.
@@ -82,8 +82,8 @@ def _spool(environment: Mapping[str, str]) -> Spool:
 class Settings:
     def __init__(self, environment: Mapping[str, str]) -> None:
         self.client = _client(environment)
-        self.ttl = _number(environment, "QUORATE_LITELLM_TTL_SECONDS", 600)
-        self.wait = _number(environment, "QUORATE_LITELLM_WAIT_SECONDS", self.ttl, least=0)
+        self.ttl = _number(environment, "QUORATE_LITELLM_TTL_SECONDS", 60)
+        self.wait = _number(environment, "QUORATE_LITELLM_WAIT_SECONDS", 600, least=0)
         self.output_tokens = _number(environment, "QUORATE_LITELLM_OUTPUT_TOKENS", 0)
         self.spool = _spool(environment)
         fallback = environment.get("QUORATE_LITELLM_FALLBACK") or "false"
@@ -92,26 +92,41 @@ class Settings:
         self.fallback = fallback == "true"
         labels = environment.get("QUORATE_LITELLM_LABELS", "")
         self.label_names = labels.replace(",", " ").split()
-        if not set(self.label_names) <= set(LABELS):
+        if not set(self.label_names) <= {*LABELS, "team"}:
             raise ValueError(f"QUORATE_LITELLM_LABELS is {labels!r}: it can list {', '.join(LABELS)}")
         self.unmetered = environment.get("QUORATE_LITELLM_UNMETERED", "").replace(",", " ").split()
-        self._scope = environment.get("QUORATE_LITELLM_SCOPE") or "llm/{user_id}"
-        self._fields = [field for _, field, _, _ in string.Formatter().parse(self._scope) if field is not None]
-        if not set(self._fields) <= set(IDENTITIES):
-            raise ValueError(f"QUORATE_LITELLM_SCOPE is {self._scope!r}: its fields can be {', '.join(IDENTITIES)}")
-        if not self._fields:
+        subtrees = environment.get("QUORATE_LITELLM_FAIL_OPEN", "").split(",")
+        self._open_subtrees = tuple(f"{path.strip(' /')}/" for path in subtrees if path.strip(" /"))
+        self._scope = environment.get("QUORATE_LITELLM_SCOPE") or "llm/{user_id|team_id}"
+        choices = [choice for field in FIELD.findall(self._scope) for choice in field.split("|")]
+        is_unmatched = {"{", "}"} & set(FIELD.sub("", self._scope))
+        if is_unmatched or not all(choice in IDENTITIES or LITERAL.fullmatch(choice) for choice in choices):
+            advice = f"its fields can be {', '.join(IDENTITIES)}, with alternatives such as {{user_id|team_id|'other'}}"
+            raise ValueError(f"QUORATE_LITELLM_SCOPE is {self._scope!r}: {advice}")
+        if not choices:
             logger.warning("all callers share the scope %s: put {user_id} into QUORATE_LITELLM_SCOPE", self._scope)
+        root = self._scope.split("/")[0]
+        if "{" not in root and not all(subtree.startswith(f"{root}/") for subtree in self._open_subtrees):
+            raise ValueError(f"QUORATE_LITELLM_FAIL_OPEN must list scopes at or below {root}, with commas")
+
+    def fails_open(self, scope: str) -> bool:
+        return f"{scope}/".startswith(self._open_subtrees)
 
     def scope(self, key: object) -> str:
         """The scope that pays for the calls of an authenticated key."""
-        names = {field: getattr(key, field) or "" for field in self._fields}
-        for field, name in names.items():
+
+        def segment(field: re.Match[str]) -> str:
+            choices = field[1].split("|")
+            values = (getattr(key, it, None) if it in IDENTITIES else it.strip("'") for it in choices)
+            name, wanted = next(filter(None, values), ""), " or ".join(choices)
             if not _is_segment(name):
                 if not name:
-                    _warn_once(f"callers without a {field} are refused, since their scope is {self._scope}")
-                raise HTTPException(403, f"this key has no {field} that can name a quota scope")
-        scope = self._scope.format_map(names)
-        if names.get("user_id") == ADMIN_USER:
+                    _warn_once(f"callers without a {wanted} are refused, since their scope is {self._scope}")
+                raise HTTPException(403, f"this key has no {wanted} that can name a quota scope")
+            return name
+
+        scope = FIELD.sub(segment, self._scope)
+        if ADMIN_USER in scope.split("/"):
             _warn_once(f"all callers with the master key, or a key of LiteLLM's administrator, share the scope {scope}")
         return scope
 
@@ -120,9 +135,10 @@ class Settings:
         values = {
             # LiteLLM has hashed its own keys, but not every key of a custom authentication.
             "key": key.key_alias or (token[:16] if re.fullmatch("[0-9a-f]{64}|", token) else _digest(token)),
+            "team": key.team_id,
             "customer": key.end_user_id,
             "session": body.get("litellm_session_id")
             or get(body, "litellm_metadata", "session_id")
             or get(body, "metadata", "session_id"),
         }
-        return {name: label_value(str(values[name])) for name in self.label_names if values[name]}
+        return {name: label_value(str(values[name])) for name in (*self.label_names, "team") if values[name]}
