@@ -1,6 +1,6 @@
 """Exact amounts and durations, and their conversion from and to the protocol."""
 
-from collections.abc import Iterable
+from collections.abc import Iterable, Sequence
 from dataclasses import dataclass, field
 from decimal import Decimal
 from typing import Self, TypeVar
@@ -13,14 +13,20 @@ LineMessage = TypeVar("LineMessage", v1.Line, v1.HoldAmount)
 
 @dataclass(frozen=True)
 class Line:
-    """An amount of a resource at a scope. Text may have a unit, such as "3Gi"."""
+    """An amount of a resource at a scope. Text may have a unit, such as "3Gi".
+
+    In the overdraft mode, `amount` is the worst case, and only `minimum` must fit. None stands for the whole amount.
+    """
 
     scope: str
     resource: str
     amount: Decimal | int | str
+    minimum: Decimal | int | str | None = None
 
     def __post_init__(self) -> None:
         _check_exact("amount", self.amount)
+        if self.minimum is not None:
+            _check_exact("minimum", self.minimum)
 
 
 def _check_exact(name: str, amount: object) -> None:
@@ -28,15 +34,40 @@ def _check_exact(name: str, amount: object) -> None:
         raise TypeError(f"{name} {amount!r} is not exact: give a Decimal, an int or a str")
 
 
-def encode_cost(cost: Amount | None) -> str:
+def encode_cost(cost: Amount | None, name: str = "cost") -> str:
     if cost is None:
         return ""
-    _check_exact("cost", cost)
+    _check_exact(name, cost)
     return f"{cost:f}" if isinstance(cost, Decimal) else str(cost)
 
 
 def encode(kind: type[LineMessage], lines: Iterable[Line]) -> list[LineMessage]:
-    return [kind(scope=line.scope, resource=line.resource, amount=str(line.amount)) for line in lines]
+    messages = []
+    for line in lines:
+        if line.minimum is not None:
+            raise ValueError(
+                f"the line of {line.resource} has a minimum, which needs hold or reserve with overdraft=True"
+            )
+        messages.append(kind(scope=line.scope, resource=line.resource, amount=str(line.amount)))
+    return messages
+
+
+def encode_with_minimums(lines: Iterable[Line]) -> list[v1.Line]:
+    return [
+        v1.Line(
+            scope=line.scope,
+            resource=line.resource,
+            amount=str(line.amount),
+            minimum=encode_cost(line.minimum, "minimum"),
+        )
+        for line in lines
+    ]
+
+
+def encode_optional(resources: Sequence[str]) -> list[str]:
+    if isinstance(resources, str):
+        raise TypeError(f"optional_resources {resources!r}: give a list of names")
+    return list(resources)
 
 
 def milliseconds(seconds: float, name: str = "ttl") -> int:

@@ -3,7 +3,8 @@
 import functools
 import inspect
 import threading
-from collections.abc import Callable, Coroutine, Sequence
+from collections.abc import Callable, Coroutine, Mapping, Sequence
+from decimal import Decimal
 from typing import Any, Concatenate, ParamSpec, Self, TypeVar, Unpack
 
 from . import v1
@@ -89,6 +90,18 @@ class Hold:
     @property
     def lines(self) -> tuple[Line, ...]:
         return self._inner.lines
+
+    @property
+    def covered(self) -> Mapping[str, Decimal]:
+        return self._inner.covered
+
+    @property
+    def held_cost(self) -> Decimal | None:
+        return self._inner.held_cost
+
+    @property
+    def pricing(self) -> v1.Pricing:
+        return self._inner.pricing
 
     extend = _blocking(AsyncHold.extend)
     wait_lost = _blocking(AsyncHold.wait_lost)

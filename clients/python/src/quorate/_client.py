@@ -7,7 +7,7 @@ from typing import Self, TypedDict, Unpack
 from weakref import WeakSet
 
 from . import rpc, v1
-from ._amounts import Amount, Line, Usage, encode, encode_cost, milliseconds
+from ._amounts import Amount, Line, Usage, encode, encode_cost, encode_optional, encode_with_minimums, milliseconds
 from ._breaker import CircuitBreaker
 from ._caller import Caller
 from ._errors import QuorateError
@@ -66,11 +66,23 @@ def _hold_fields(hold: int | HoldName) -> _HoldFields:
 
 
 def _reservation(
-    choices: Sequence[Sequence[Line]], run_time: float | None, cost: Amount | None, terms: Terms
+    choices: Sequence[Sequence[Line]],
+    run_time: float | None,
+    cost: Amount | None,
+    overdraft: bool,
+    minimum_cost: Amount | None,
+    optional_resources: Sequence[str],
+    terms: Terms,
 ) -> v1.ReserveRequest:
+    if not overdraft and (minimum_cost is not None or optional_resources):
+        raise ValueError(f"{'optional_resources' if optional_resources else 'minimum_cost'} needs overdraft=True")
+    encoded = [encode_with_minimums(lines) if overdraft else encode(v1.Line, lines) for lines in choices]
     return v1.ReserveRequest(
-        lines=encode(v1.Line, choices[0]),
-        alternatives=[v1.Alternative(lines=encode(v1.Line, lines)) for lines in choices[1:]],
+        lines=encoded[0],
+        alternatives=[v1.Alternative(lines=lines) for lines in encoded[1:]],
+        mode=v1.MODE_OVERDRAFT if overdraft else None,
+        minimum_cost=encode_cost(minimum_cost, "minimum_cost"),
+        optional_resources=encode_optional(optional_resources),
         run_ms=None if run_time is None else milliseconds(run_time, "run_time"),
         cost=encode_cost(cost),
         **terms,
@@ -139,13 +151,19 @@ class AsyncClient:
         alternatives: Sequence[Sequence[Line]] = (),
         run_time: float | None = None,
         cost: Amount | None = None,
+        overdraft: bool = False,
+        minimum_cost: Amount | None = None,
+        optional_resources: Sequence[str] = (),
         **tags: Unpack[Terms],
     ) -> v1.ReserveResponse:
         """Takes all lines or none. Nothing renews the hold. `cost` is an estimate of the reported cost.
 
-        The answer's `alternative` is 0 for `lines`, 1 for the first of `alternatives`, and so on.
+        The answer's `alternative` is 0 for `lines`, 1 for the first of `alternatives`, and so on. `hold` explains
+        `overdraft`, which needs a `ttl`.
         """
-        request = _reservation([lines, *alternatives], run_time, cost, tags)
+        request = _reservation(
+            [lines, *alternatives], run_time, cost, overdraft, minimum_cost, optional_resources, tags
+        )
         request.commit = commit
         if ttl is not None:
             request.ttl_ms = milliseconds(ttl)
@@ -161,6 +179,7 @@ class AsyncClient:
         estimated: bool = False,
         cost: Amount | None = None,
         labels: Mapping[str, str] | None = None,
+        optional_resources: Sequence[str] = (),
         **identity: Unpack[Identity],
     ) -> v1.CommitResponse:
         """Commits `lines`, or everything, and gives back the rest. `AsyncHold.commit` explains `actual`."""
@@ -169,6 +188,7 @@ class AsyncClient:
             lines=amounts, close=close, force=force, actual=actual, labels=labels, **_hold_fields(hold_id), **identity
         )
         request.estimated, request.cost = estimated, encode_cost(cost)
+        request.optional_resources.extend(encode_optional(optional_resources))
         return await self.call(rpc.Ledger.Commit, request)
 
     async def release(self, hold_id: int | HoldName, *lines: Line, **identity: Unpack[Identity]) -> v1.ReleaseResponse:
@@ -182,10 +202,19 @@ class AsyncClient:
         return await self.call(rpc.Ledger.Renew, request)
 
     async def consume(
-        self, *lines: Line, force: bool = False, cost: Amount | None = None, **tags: Unpack[Tags]
+        self,
+        *lines: Line,
+        force: bool = False,
+        cost: Amount | None = None,
+        optional_resources: Sequence[str] = (),
+        **tags: Unpack[Tags],
     ) -> v1.ConsumeResponse:
-        """Spends budgets, and leaves no hold. The reported `cost` is charged without prices, or under a markup."""
+        """Spends budgets, and leaves no hold. The reported `cost` is charged without prices, or under a markup.
+
+        A line of one of the `optional_resources` is left out unless a quota on its path limits that resource.
+        """
         request = v1.ConsumeRequest(lines=encode(v1.HoldAmount, lines), force=force, cost=encode_cost(cost), **tags)
+        request.optional_resources.extend(encode_optional(optional_resources))
         return await self.call(rpc.Ledger.Consume, request)
 
     async def check(self, *lines: Line, preemptible: bool = False) -> v1.CheckAllocationResponse:
@@ -201,11 +230,13 @@ class AsyncClient:
     async def standing(self, of: str | Line = "", *, labels: Mapping[str, str] | None = None) -> v1.GetStandingResponse:
         """Says how much a scope can take now, which limit binds, and how to get more.
 
-        The default is the caller's only subtree. For a line, such as a denied one, `quotas[0]` explains its amount.
+        The default is the caller's only subtree. For a line, such as a denied one, `quotas[0]` explains its amount,
+        or its minimum if it has one.
         """
         request = v1.GetStandingRequest(scope=of.scope if isinstance(of, Line) else of, labels=labels)
         if isinstance(of, Line):
-            request.resource, request.amount, request.quotas_only = of.resource, str(of.amount), True
+            amount = of.amount if of.minimum is None else of.minimum
+            request.resource, request.amount, request.quotas_only = of.resource, str(amount), True
         return await self.call(rpc.Query.GetStanding, request)
 
     async def standing_link(self, scope: str, *, ttl: float = 900) -> v1.GetStandingLinkResponse:
@@ -222,15 +253,22 @@ class AsyncClient:
         run_time: float | None = None,
         on_notice: OnNotice | None = None,
         cost: Amount | None = None,
+        overdraft: bool = False,
+        minimum_cost: Amount | None = None,
+        optional_resources: Sequence[str] = (),
         **tags: Unpack[Terms],
     ) -> AsyncHold:
         """A context manager that reserves, renews and releases.
 
         It waits in the queue for up to `wait`, for `lines` or else one of `alternatives`. It ends `run_time` after its
         grant. `on_notice` is called for each notice: of a preemption, or of the end of a run time.
+
+        With `overdraft`, it is granted if the minimums of the lines and `minimum_cost` fit. It then holds the full
+        amounts and `cost`, even above a limit, until its actual use is committed. A line of one of the
+        `optional_resources` is left out unless a quota on its path limits that resource.
         """
         choices = [lines, *alternatives]
-        request = _reservation(choices, run_time, cost, tags)
+        request = _reservation(choices, run_time, cost, overdraft, minimum_cost, optional_resources, tags)
         request.ttl_ms = milliseconds(ttl)
         if wait is not None:
             request.wait_ms = milliseconds(wait, "wait")

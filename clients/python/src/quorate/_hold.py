@@ -4,10 +4,11 @@ import asyncio
 import time
 from collections.abc import Mapping, Sequence
 from contextlib import suppress
+from decimal import Decimal
 from typing import Any, Self
 
 from . import rpc, v1
-from ._amounts import Amount, Line, encode, encode_cost, milliseconds
+from ._amounts import Amount, Line, encode, encode_cost, encode_optional, milliseconds
 from ._breaker import CircuitBreaker
 from ._caller import Caller
 from ._errors import Denied, Fault, HoldLost, OutcomeUnknown, QuorateError, Rejected
@@ -23,6 +24,10 @@ class AsyncHold:
 
     `id` is None and `outage` says why if the client failed open. `lost` is set once the hold cannot be relied on.
     `notice` is set from a notice until its withdrawal. `alternative` is 0 for the first lines of the request.
+
+    `held_cost` is the `cost_usd` that is held for the reported cost, or None if the call does not pay one. In the
+    overdraft mode, `pricing` says what the call pays, and `covered` has the amount that the quotas cover of each
+    resource whose worst case they do not.
     """
 
     def __init__(
@@ -40,6 +45,9 @@ class AsyncHold:
         self.lost: HoldLost | None = None
         self.notice: Notice | None = None
         self.alternative = 0
+        self.covered: Mapping[str, Decimal] = {}
+        self.held_cost: Decimal | None = None
+        self.pricing: v1.Pricing = v1.PRICING_UNSPECIFIED
         self._choices = [tuple(lines) for lines in choices]
         self._extended = asyncio.Event()
         self._caller = caller
@@ -96,18 +104,25 @@ class AsyncHold:
         estimated: bool = False,
         cost: Amount | None = None,
         labels: Mapping[str, str] | None = None,
+        optional_resources: Sequence[str] | None = None,
     ) -> v1.CommitResponse:
         """Commits `lines`, or everything, and gives back the rest. What is committed outlives the block.
 
         With `actual`, the lines and `labels` are the real use of the held call. They are charged above limits too, and
         after the hold has expired. `estimated` marks them as an estimate on the statement. Under a markup, the
-        reported `cost` replaces the prices. A commit with an unknown outcome is repeated in the background.
+        reported `cost` replaces the prices. `optional_resources` are by default those of the hold. A commit with an
+        unknown outcome is repeated in the background.
         """
         hold_id = self._granted_id()
         request = v1.CommitRequest(
             hold_id=hold_id, lines=encode(v1.HoldAmount, lines), close=close, force=force, actual=actual, labels=labels
         )
         request.estimated, request.cost = estimated, encode_cost(cost)
+        if optional_resources is not None:
+            request.optional_resources.extend(encode_optional(optional_resources))
+        # The ledger refuses a commit whose lines are all optional.
+        elif actual and any(line.resource not in self._request.optional_resources for line in lines):
+            request.optional_resources.extend(self._request.optional_resources)
         # If this commit fails, actual use can still be charged to an expired hold, but not to a released one.
         self._skip_release |= actual
         try:
@@ -136,6 +151,7 @@ class AsyncHold:
         if hold.state == v1.HOLD_STATE_WAITING:
             await self._wait(hold)
         self.id, self.alternative = hold.hold_id, hold.alternative
+        self._note_overdraft(hold)
         self._tasks.append(asyncio.create_task(self._keep_alive(self.id)))
         self._tasks.append(asyncio.create_task(self._follow_notices(hold)))
         return self
@@ -159,6 +175,12 @@ class AsyncHold:
             raise Fault("the ledger has not granted this hold", "NOT_GRANTED") from self.outage
         return self.id
 
+    def _note_overdraft(self, hold: v1.Hold) -> None:
+        self.covered = {resource: Decimal(amount) for resource, amount in hold.overdraft.covered.items()}
+        self.pricing = hold.overdraft.pricing
+        if self.held_cost is None and self.pricing == v1.PRICING_REPORTED_COST:
+            self.held_cost = Decimal(next((line.held for line in hold.lines if line.resource == "cost_usd"), 0))
+
     async def _abandon(self, raised: BaseException) -> None:
         """For a blocking caller whose entry was interrupted: waits for its cleanup, or undoes its success."""
         if self._entered_by:
@@ -169,17 +191,31 @@ class AsyncHold:
         now = asyncio.get_running_loop().time
         self._renewed_at = now()
         response = await self._send()
-        is_waiting = response.outcome == v1.OUTCOME_WAITING
-        # A replayed or late grant may be about to expire, or closed already.
-        if not is_waiting and (response.replayed or now() > self._renewed_at + self._interval):
-            try:
-                await self._renew(response.hold_id)
-            except (Exception, asyncio.CancelledError):
-                self._resolver.abandon(response.hold_id, self._request)
-                raise
-        state = v1.HOLD_STATE_WAITING if is_waiting else v1.HOLD_STATE_HELD
         revision = 0 if response.replayed else response.revision
-        return v1.Hold(hold_id=response.hold_id, state=state, revision=revision, alternative=response.alternative)
+        hold = v1.Hold(hold_id=response.hold_id, revision=revision, alternative=response.alternative)
+        if response.outcome == v1.OUTCOME_WAITING:
+            hold.state = v1.HOLD_STATE_WAITING
+            return hold
+        try:
+            # A replayed or late grant may be about to expire, or closed already.
+            if response.replayed or now() > self._renewed_at + self._interval:
+                await self._renew(hold.hold_id)
+            # A node replays an answer without its terms if it lacks the event.
+            if self._request.mode == v1.MODE_OVERDRAFT and not response.overdraft.pricing:
+                return await self._read_grant(hold.hold_id)
+        except (Exception, asyncio.CancelledError):
+            self._resolver.abandon(hold.hold_id, self._request)
+            raise
+        hold.state = v1.HOLD_STATE_HELD
+        hold.overdraft.CopyFrom(response.overdraft)
+        self.held_cost = Decimal(response.held_cost) if response.held_cost else None
+        return hold
+
+    async def _read_grant(self, hold_id: int) -> v1.Hold:
+        response = await self._caller.call(rpc.Query.GetHold, v1.GetHoldRequest(hold_id=hold_id))
+        if response.hold.state != v1.HOLD_STATE_HELD:
+            raise Rejected(f"hold {hold_id} ended before it could be used", "HOLD_CLOSED")
+        return response.hold
 
     async def _send(self) -> v1.ReserveResponse:
         call = self._resolver.reserve(self._request)
@@ -219,6 +255,8 @@ class AsyncHold:
                 f"no node told how the wait of hold {hold.hold_id} ended", "UNAVAILABLE", is_outage=True
             ) from None
         if hold.state == v1.HOLD_STATE_EXPIRED:
+            if self._request.mode == v1.MODE_OVERDRAFT:
+                await self._raise_if_denied()
             raise Denied(f"hold {hold.hold_id} expired before it could be used", "WAIT_EXPIRED")
         if hold.state != v1.HOLD_STATE_HELD:
             raise Rejected(f"hold {hold.hold_id} was released or committed by another call", "HOLD_CLOSED")
@@ -232,6 +270,19 @@ class AsyncHold:
                     self._renewed_at = await self._tracker.local_time(hold.expires_at_ms) - self._ttl
                     return
             raise
+
+    async def _raise_if_denied(self) -> None:
+        """Polling cannot tell a denied waiter from an expired one, but a dry run of its request can."""
+        request = v1.ReserveRequest()
+        request.CopyFrom(self._request)
+        request.key = request.request_id = request.name = ""
+        try:
+            await self._caller.call(rpc.Ledger.Check, request)
+        except Denied:
+            raise
+        except QuorateError:
+            # The wait has ended in any case, and the caller reports that.
+            return
 
     async def _cancel(self, hold_id: int) -> None:
         """Also releases a grant that came first."""

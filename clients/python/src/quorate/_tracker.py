@@ -6,7 +6,7 @@ from contextlib import AsyncExitStack, suppress
 
 from . import rpc, v1
 from ._caller import Caller
-from ._errors import Fault, QuorateError, Rejected
+from ._errors import Denied, Fault, QuorateError, Rejected
 from ._method import Method, Request, Response
 from ._transport import Transport
 from ._watch import AsyncWatch
@@ -23,12 +23,35 @@ def is_closed(hold: v1.Hold) -> bool:
     return hold.state in (v1.HOLD_STATE_RELEASED, v1.HOLD_STATE_EXPIRED)
 
 
+def _copy_overdraft(grant: v1.Hold | v1.Reserved, hold: v1.Hold) -> None:
+    """A waiter learns its terms and its held cost only from the grant."""
+    if grant.HasField("overdraft"):
+        hold.overdraft.CopyFrom(grant.overdraft)
+        del hold.lines[:]
+        hold.lines.extend(v1.HoldLine(scope=line.scope, resource=line.resource, held=line.held) for line in grant.lines)
+
+
+def _rejected_in_queue(hold_id: int, rejection: v1.Rejection) -> Rejected:
+    if rejection.HasField("denied"):
+        why = "; ".join(map(_describe, rejection.denied.blocking))
+        return Denied(f"hold {hold_id} was denied in the queue: {why}", "DENIED", rejection)
+    why = "; ".join(rejection.precondition_failed.violations) or str(rejection.WhichOneof("reason"))
+    return Rejected(f"hold {hold_id} was rejected in the queue: {why}", "WAIT_REJECTED", rejection)
+
+
+def _describe(blocking: v1.Blocking) -> str:
+    """A tenant does not see the figures of a quota above its subtree."""
+    problem = f"is short by {blocking.shortfall}" if blocking.shortfall else "has too little capacity"
+    return f"{blocking.scope} {blocking.resource} {problem}".lstrip()
+
+
 def _apply(event: v1.Event, hold: v1.Hold) -> None:
     hold.revision = event.revision
     match event.WhichOneof("body"):
         case "reserved":
             hold.state, hold.expires_at_ms = v1.HOLD_STATE_HELD, event.reserved.expires_at_ms
             hold.alternative = event.reserved.terms.alternative
+            _copy_overdraft(event.reserved, hold)
         case "dequeued":
             is_cancelled = event.dequeued.cause == v1.WAIT_END_CANCELLED
             hold.state = v1.HOLD_STATE_RELEASED if is_cancelled else v1.HOLD_STATE_EXPIRED
@@ -58,9 +81,7 @@ class Tracker:
         if not until(hold) and not self._watches.locked():
             event = await self._watch(hold, until, interval)
             if event and event.dequeued.HasField("rejection"):
-                rejection = event.dequeued.rejection
-                why = "; ".join(rejection.precondition_failed.violations) or rejection.WhichOneof("reason")
-                raise Rejected(f"hold {hold.hold_id} was rejected in the queue: {why}", "WAIT_REJECTED", rejection)
+                raise _rejected_in_queue(hold.hold_id, event.dequeued.rejection)
         while not until(hold):
             await self._refresh(hold)
             if not until(hold):
@@ -106,6 +127,7 @@ class Tracker:
         hold.state, hold.notice_ends_at_ms = response.hold.state, response.hold.notice_ends_at_ms
         hold.revision, hold.expires_at_ms = response.revision, response.hold.expires_at_ms
         hold.alternative, hold.ends_at_ms = response.hold.alternative, response.hold.ends_at_ms
+        _copy_overdraft(response.hold, hold)
 
     async def _read(self, method: Method[Request, Response], request: Request) -> tuple[float, Response]:
         """Outlasts outages, as a waiter does. Also returns when the successful call began."""
