@@ -91,12 +91,13 @@ export class Client implements Disposable, AsyncDisposable {
     if (reservation.outcome === Outcome.WAITING || request.signal?.aborted) {
       // The ledger has answered, so nothing fails open from here on.
       const deadline = performance.now() + Number(waitMs ?? 0) + this.#nodes.timeoutMs;
-      sentAt = await awaitGrant(tracked, ledger, ttlMs, deadline, request.signal);
+      sentAt = await awaitGrant(tracked, message, ledger, ttlMs, deadline, request.signal);
     } else if (reservation.replayed || performance.now() - sentAt > ttlMs / 2) {
       // A replayed or late grant may have expired already.
       sentAt = performance.now();
       try {
         await ledger.renew({ holdId: reservation.holdId, ttlMs: BigInt(ttlMs) });
+        if (message.mode === Mode.OVERDRAFT && !reservation.overdraft) await tracked.readOverdraft();
       } catch (error) {
         this.#resolver.abandon(reservation.holdId, message);
         throw new HoldLostError(reservation.holdId, error);

@@ -3,6 +3,7 @@ import type { MessageInitShape } from "@bufbuild/protobuf";
 import { HoldLostError, type QuorateError, RejectionError, UnknownOutcomeError } from "./errors.js";
 import type { CommitRequestSchema, ReserveRequestSchema } from "./gen/quorate/v1/command_pb.js";
 import type { CommitResponse, Ledger, ReserveResponse } from "./gen/quorate/v1/ledger_pb.js";
+import { Pricing } from "./gen/quorate/v1/types_pb.js";
 import { longDuration } from "./options.js";
 import type { Methods } from "./rpc.js";
 import { POLL_MS, type Tracked } from "./tracker.js";
@@ -38,6 +39,8 @@ export type HoldCommit = Omit<
   Plain<MessageInitShape<typeof CommitRequestSchema>>,
   "holdId" | "holdKey" | "final" | "validateOnly"
 >;
+/** Amounts by resource. */
+type Covered = Readonly<Partial<Record<string, string>>>;
 export type Hold = GrantedHold | UngrantedHold;
 
 /** The result of failing open. The ledger has not granted it, so it has no id and cannot be committed. */
@@ -46,6 +49,8 @@ export class UngrantedHold implements AsyncDisposable {
   /** Never aborts. */
   readonly signal: AbortSignal = new AbortController().signal;
   readonly notice = undefined;
+  /** Empty, since no quota is known to bound the call. */
+  readonly covered: Covered = {};
 
   constructor(readonly cause: QuorateError) {}
 
@@ -65,6 +70,13 @@ export class GrantedHold implements AsyncDisposable {
   readonly alternative: number;
   /** The lines of that alternative, as they were requested. */
   readonly lines: NonNullable<HoldRequest["lines"]>;
+  /** In the overdraft mode: the amount that the quotas cover of each resource whose worst case they do not. */
+  readonly covered: Covered;
+  /** The `cost_usd` that is held for the reported cost, unless the call does not pay one. */
+  readonly heldCost: string | undefined;
+  /** In the overdraft mode: what the call pays. */
+  readonly pricing: Pricing;
+  readonly #optionalResources: string[];
   readonly #lost = new AbortController();
   /** Aborts with a HoldLostError when the hold is lost. */
   readonly signal: AbortSignal = this.#lost.signal;
@@ -96,6 +108,10 @@ export class GrantedHold implements AsyncDisposable {
     this.id = reservation.holdId;
     this.alternative = reservation.alternative;
     this.lines = [terms, ...(terms.alternatives ?? [])][this.alternative]?.lines ?? [];
+    this.covered = reservation.overdraft?.covered ?? {};
+    this.heldCost = reservation.heldCost || undefined;
+    this.pricing = reservation.overdraft?.pricing ?? Pricing.UNSPECIFIED;
+    this.#optionalResources = [...(terms.optionalResources ?? [])];
     this.#follow = () => void (this.#following ??= this.#followNotices(tracked, terms));
     if (terms.preemptible || terms.runMs) this.#follow();
     else this.#probe = setTimeout(() => void this.#findRunTime(tracked), terms.onNotice ? 0 : POLL_MS);
@@ -126,7 +142,7 @@ export class GrantedHold implements AsyncDisposable {
    * Makes the hold final and ends its renewal. After an unknown outcome, it is repeated in the background, and calling
    * it again repeats the same id.
    * With `actual`, the lines are the real use of the held call: they are charged above limits too, and after expiry.
-   * If the hold has a `cost`, its actual use needs one too.
+   * If the hold has a `cost`, its actual use needs one too. `optionalResources` are by default those of the hold.
    */
   commit(request: HoldCommit = {}): Promise<CommitResponse> {
     this.#hasActuals ||= request.actual === true;
@@ -159,7 +175,9 @@ export class GrantedHold implements AsyncDisposable {
   async #commit(request: HoldCommit): Promise<CommitResponse> {
     try {
       const requestId = request.requestId || this.#unknownCommitId;
-      const response = await this.ledger.commit({ ...request, requestId, holdId: this.id, final: true });
+      const optionalResources = request.optionalResources ?? this.#optionalResourcesOf(request);
+      const message = { ...request, requestId, optionalResources, holdId: this.id, final: true };
+      const response = await this.ledger.commit(message);
       this.#stop();
       return response;
     } catch (error) {
@@ -172,6 +190,12 @@ export class GrantedHold implements AsyncDisposable {
       }
       throw error;
     }
+  }
+
+  /** The ledger refuses a commit whose lines are all optional. */
+  #optionalResourcesOf({ actual, lines = [] }: HoldCommit): string[] {
+    const hasRequiredLine = lines.some(({ resource = "" }) => !this.#optionalResources.includes(resource));
+    return actual && hasRequiredLine ? this.#optionalResources : [];
   }
 
   /** Counts from when the request was sent, so the local deadline is never later than the ledger's. */

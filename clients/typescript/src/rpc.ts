@@ -46,6 +46,7 @@ export function bind<Service extends DescService>(
 /** `create` drops an unknown key such as `per_million`, which would change the request's meaning. */
 function refuseProtoNames(schema: DescMessage, init: unknown): void {
   if (typeof init !== "object" || init === null) return;
+  refuseMinimum(schema, init);
   const given = init as Record<string, { case?: string; value?: unknown } | undefined>;
   for (const { name, localName, oneof, message } of schema.fields) {
     if (given[name] !== undefined && given[localName] === undefined)
@@ -54,6 +55,14 @@ function refuseProtoNames(schema: DescMessage, init: unknown): void {
     const value = chosen?.case === localName ? chosen.value : given[localName];
     if (message) for (const item of [value].flat()) refuseProtoNames(message, item);
   }
+}
+
+/** `create` would drop it, and the spend would be denied although its minimum fits. */
+function refuseMinimum(schema: DescMessage, init: object): void {
+  if (schema.typeName !== "quorate.v1.ConsumeRequest") return;
+  const { lines = [] } = init as { lines?: { minimum?: unknown }[] };
+  if (lines.some(({ minimum }) => minimum))
+    throw new TypeError("a line of a spend has no minimum: that needs a reservation with Mode.OVERDRAFT");
 }
 
 /** Returns a copy, so that the caller's message never gets an id. */

@@ -8,7 +8,7 @@ import { type Event, NoticeCause, OverrunReason, WaitEnd, WatchRequestSchema } f
 import { Outcome, type ReserveResponse } from "./gen/quorate/v1/ledger_pb.js";
 import { Query } from "./gen/quorate/v1/query_pb.js";
 import type { Rejection } from "./gen/quorate/v1/rejection_pb.js";
-import { HoldState } from "./gen/quorate/v1/types_pb.js";
+import { HoldState, type Overdraft, Pricing } from "./gen/quorate/v1/types_pb.js";
 import type { Nodes } from "./nodes.js";
 import { MAX_TIMER_MS } from "./options.js";
 import { bind, type Caller, type Methods } from "./rpc.js";
@@ -55,6 +55,14 @@ export class Tracked {
     if (signal) ends.push(once(signal, "abort", { signal: ended.signal }));
     await Promise.race(ends).finally(() => ended.abort());
     signal?.throwIfAborted();
+  }
+
+  /** For a replayed grant in the overdraft mode. A node replays an answer without its terms if it lacks the event. */
+  async readOverdraft(): Promise<void> {
+    const query = bind(Query, (method, request) => this.caller.call(method, request));
+    const { hold } = await query.getHold({ holdId: this.id });
+    if (hold?.state !== HoldState.HELD) throw new Error("it ended before it could be used");
+    this.#noteOverdraft(hold);
   }
 
   /** True also if it has expired, which hides its run time. */
@@ -122,6 +130,7 @@ export class Tracked {
       const warnings = loud.flatMap(({ blocking }) => blocking ?? []);
       const { expiresAtMs, terms } = body.value;
       this.#grant({ revision, expiresAtMs, warnings, alternative: terms?.alternative ?? 0 });
+      this.#noteOverdraft(body.value);
     }
     if (body.case === "preempted") {
       this.noticeEndsAtMs = body.value.noticeEndsAtMs;
@@ -141,16 +150,25 @@ export class Tracked {
     this.reservation = { ...this.reservation, ...terms, outcome: Outcome.GRANTED, deadlineMs: 0n };
   }
 
+  #noteOverdraft({ overdraft, lines }: { overdraft?: Overdraft; lines: { resource: string; held: string }[] }): void {
+    if (!overdraft) return;
+    const cost = lines.find(({ resource }) => resource === "cost_usd")?.held ?? "0";
+    const heldCost = overdraft.pricing === Pricing.REPORTED_COST ? cost : "";
+    this.reservation = { ...this.reservation, overdraft, heldCost };
+  }
+
   async #refresh(signal: AbortSignal): Promise<bigint> {
     const { hold, revision } = await this.#read(Query, signal, (query) => query.getHold({ holdId: this.id }));
     if (!hold) throw new FaultError("BAD_RESPONSE", `the answer lacks hold ${this.id}`);
-    if (this.state === HoldState.WAITING && hold.state === HoldState.HELD)
+    if (this.state === HoldState.WAITING && hold.state === HoldState.HELD) {
       this.#grant({
         revision: hold.revision,
         expiresAtMs: hold.expiresAtMs,
         warnings: [],
         alternative: hold.alternative,
       });
+      this.#noteOverdraft(hold);
+    }
     this.state = hold.state;
     this.noticeEndsAtMs = hold.noticeEndsAtMs;
     this.endsAtMs = hold.endsAtMs;

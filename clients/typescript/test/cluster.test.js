@@ -10,6 +10,7 @@ import { inspect, promisify } from "node:util";
 import { Gateway } from "../examples/llm-gateway.ts";
 import { Cluster, CONFORMANCE } from "./cluster.js";
 import { jobTests } from "./jobs.js";
+import { overdraftTests } from "./overdraft.js";
 import { runScenario } from "./scenario.js";
 
 describe("three real nodes", () => {
@@ -40,6 +41,7 @@ describe("three real nodes", () => {
   }
 
   jobTests(cluster);
+  overdraftTests(cluster);
 
   test("coalesced calls end as single calls do", async (t) => {
     const { client, usage, lines } = await budget(t, "together", "100");
@@ -158,6 +160,18 @@ describe("three real nodes", () => {
     assert.equal((await gateway.complete("capped", "large", "ping", 10)).status, 200);
     assert.match((await gateway.complete("capped", "large", "ping", 10)).explanation, /model_group=large/);
     assert.equal((await gateway.complete("capped", "small", "ping", 10)).status, 200);
+  });
+
+  test("the gateway limits the output to what the budget covers", async (t) => {
+    const { client } = await gatewayBudget(t, "covered", "0.001005");
+    const gateway = new Gateway(client, async (model, _, maxTokens) => ({
+      text: String(maxTokens),
+      model,
+      inputTokens: 2,
+      outputTokens: maxTokens,
+    }));
+    const reply = await gateway.complete("covered", "large", "ping", 1000);
+    assert.deepEqual([reply.text, reply.costUsd], ["100", "0.001005"]);
   });
 
   test("the gateway charges nothing when the model fails", async (t) => {

@@ -1,9 +1,10 @@
 import assert from "node:assert/strict";
 import { once } from "node:events";
 import { test } from "node:test";
+import { Mode } from "@quorate/client/v1/command";
 import { WaitEnd } from "@quorate/client/v1/events";
 import { Outcome } from "@quorate/client/v1/ledger";
-import { HoldState } from "@quorate/client/v1/types";
+import { HoldState, Pricing } from "@quorate/client/v1/types";
 import { failure, fakeNode } from "./fake-node.js";
 
 const waiting = { holdId: 7n, revision: 7n, outcome: Outcome.WAITING };
@@ -64,6 +65,31 @@ test("a waiter that is rejected says why", async (t) => {
   const { client, requests } = await fakeNode(t, { ...script, watch });
   await assert.rejects(client.hold({ waitMs: 60_000 }), { reason: "WAIT_REJECTED", message: /no price$/ });
   assert.deepEqual([requests.watch[0].start.value, requests.release], [8n, []]);
+});
+
+const overdraft = { mode: Mode.OVERDRAFT, waitMs: 60_000 };
+const polled = { ...script, getTime: [{ clusterVersion: 17 }], watch: [failure("UNIMPLEMENTED")] };
+
+for (const [source, answer] of Object.entries({ polling: waiting, "a replay": { holdId: 7n, replayed: true } })) {
+  test(`the terms of an overdraft are read from its hold after ${source}`, async (t) => {
+    const terms = { covered: { cost_usd: "1" }, pricing: Pricing.REPORTED_COST };
+    const lines = [{ resource: "cost_usd", held: "5.5" }];
+    const getHold = [{ hold: { state: HoldState.HELD, overdraft: terms, lines } }];
+    const { client } = await fakeNode(t, { ...polled, reserve: [answer], getHold });
+    const { covered, pricing, heldCost } = await client.hold(overdraft);
+    assert.deepEqual({ covered, pricing, heldCost }, { ...terms, heldCost: "5.5" });
+  });
+}
+
+test("a dry run finds the denial of a polled overdraft", async (t) => {
+  const check = [failure("RESOURCE_EXHAUSTED", "DENIED", { rejection: true })];
+  const { client, requests } = await fakeNode(t, {
+    ...polled,
+    getHold: [{ hold: { state: HoldState.EXPIRED } }],
+    check,
+  });
+  await assert.rejects(client.hold({ ...overdraft, key: "call-1" }), { reason: "DENIED" });
+  assert.deepEqual([requests.check[0].key, requests.check[0].waitMs], ["", 60_000n]);
 });
 
 for (const outcome of ["WAITING", "GRANTED"]) {
