@@ -30,6 +30,7 @@ export function HoldTable({
         <tr key={hold.hold_id}>
           <td>
             <HoldLink id={hold.hold_id} /> <Preemption hold={hold} /> {hold.defer_cost && <Badge>Cost deferred</Badge>}
+            {hold.overdraft && <Badge>Overdraft</Badge>}
             {hold.lease && <Badge>Lease</Badge>}
           </td>
           <td class="name">

@@ -54,7 +54,7 @@ function Row({ waiter, hold }: { waiter: Waiter; hold: Hold }) {
         )}
         {Boolean(hold.run_ms) && <div class="muted">for {duration(hold.run_ms)}</div>}
         {waiter.entitled && <Badge tone="ok">Entitled</Badge>} <Preemption hold={hold} />{" "}
-        {hold.priority !== 0 && <Badge>Priority {hold.priority}</Badge>}
+        {hold.overdraft && <Badge>Overdraft</Badge>} {hold.priority !== 0 && <Badge>Priority {hold.priority}</Badge>}
       </td>
       <td class="wide">
         <Obstacle id={hold.hold_id} />

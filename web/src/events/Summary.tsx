@@ -29,7 +29,8 @@ export function Summary({ event }: { event: Event }) {
     );
   }
   if (event.reserved) {
-    const { hold_id, job, lines, forced, preemptible, lasting, defer_cost, lease, queued_at } = event.reserved;
+    const { hold_id, job, lines, forced, preemptible, lasting, defer_cost, overdraft, lease, queued_at } =
+      event.reserved;
     return (
       <>
         <Owner id={hold_id} job={job} />: {lines.map(describeLine).join(", ")}{" "}
@@ -40,6 +41,7 @@ export function Summary({ event }: { event: Event }) {
           {lease && ", a lease"}
           {lasting && ", lasting"}
           {defer_cost && ", cost deferred"}
+          {overdraft && ", overdraft"}
           {queued_at && ", from the queue"}
           {describeRun(event.reserved.terms)}
         </span>

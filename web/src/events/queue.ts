@@ -17,7 +17,8 @@ function describeWait(queued: Queued): string {
   const choices = choicesOf(queued).map((lines) =>
     lines.map((line) => `${describeLine(line)} at ${line.scope}`).join(", "),
   );
-  return `waits for ${choices.join(" or ")}${queued.run_ms ? `, to run for ${duration(queued.run_ms)}` : ""}`;
+  const run = queued.run_ms ? `, to run for ${duration(queued.run_ms)}` : "";
+  return `waits for ${choices.join(" or ")}${run}${queued.overdraft ? ", overdraft" : ""}`;
 }
 
 const CAUSES: Record<NoticeCause, string> = {
