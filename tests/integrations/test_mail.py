@@ -76,3 +76,29 @@ def test_only_deferred_recipients_are_retried(mail: Mail) -> None:
         assert header.startswith("from q1.example.com ")
         assert f"<ok{number}@" in header
     eventually(lambda: mail.has_status(undelivered=0, last_error=""))
+
+
+def test_a_scope_gets_its_own_mail_within_the_allowed_domains(mail: Mail) -> None:
+    mail.start(["ok-ops"], "to_label = 'email'\nto_domains = ['Example.com']")
+    run = mail.node.run
+    # By scope: its label, and who gets its mail. The closed mailbox must not stop the mail behind it.
+    users = {
+        "gone": ("gone@example.com", None),
+        "ada": ("ok-ada@example.com", "ok-ada@example.com"),
+        "ok-bob@example.com": (None, "ok-bob@example.com"),
+        "eve": ("ok-eve@example.com.example.org", "ok-ops@example.com"),
+        "routed": ("ok%example.org@example.com", "ok-ops@example.com"),
+        "nameless": (None, "ok-ops@example.com"),
+    }
+    for name, (label, _) in users.items():
+        run("scope", "create", f"acme/{name}", *([f"--label=email={label}"] if label else []))
+        run("quota", "set", f"acme/{name}", "api_calls", "10")
+        run("consume", f"acme/{name}:api_calls=9")
+
+    def recipients() -> dict[str, list[str]]:
+        mails = call("GET", f"http://{mail.web}/api/v1/messages").json()["messages"]
+        assert len(mails) == len(users) - 1
+        return {name: [to["Address"] for it in mails if f"acme/{name} " in it["Subject"] for to in it["To"]] for name in users}
+
+    assert eventually(recipients) == {name: [to] if to else [] for name, (_, to) in users.items()}
+    eventually(lambda: mail.has_status(undelivered=0))

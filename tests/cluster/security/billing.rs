@@ -6,10 +6,10 @@ use crate::http::client::{Http, Lines};
 
 const QUOTA: &str = "/api/v1/quotas/acme%2Fada:cost_usd";
 
-struct User {
-    token: String,
+pub(super) struct User {
+    pub(super) token: String,
     shell: Shell,
-    http: Http,
+    pub(super) http: Http,
 }
 
 impl User {
@@ -19,39 +19,39 @@ impl User {
         Self { token, shell: Shell::new(cluster), http }
     }
 
-    async fn key(&self, cluster: &Cluster, role: &str, scope: &str) -> Self {
+    pub(super) async fn key(&self, cluster: &Cluster, role: &str, scope: &str) -> Self {
         Self::of(
             cluster,
             &self.json(&format!("auth key create our-{role} --role {role} --scope {scope}")).await,
         )
     }
 
-    async fn json(&self, words: &str) -> Value {
+    pub(super) async fn json(&self, words: &str) -> Value {
         self.shell.json(&format!("--token {} {words}", self.token)).await
     }
 
     /// Compares without the padding of tables.
-    async fn sees(&self, words: &str, parts: &[&str]) {
+    pub(super) async fn sees(&self, words: &str, parts: &[&str]) {
         let answer = self.shell.answer(&format!("--token {} {words}", self.token)).await;
         let unpadded = answer.split_whitespace().collect::<Vec<_>>().join(" ");
         parts.iter().for_each(|part| assert!(unpadded.contains(part), "{words}: no {part:?} in {answer}"));
     }
 
-    async fn fails(&self, words: &str, code: i32, part: &str) {
+    pub(super) async fn fails(&self, words: &str, code: i32, part: &str) {
         self.shell.failure(&format!("--token {} {words}", self.token), code, &[part]).await;
     }
 
-    async fn hold(&self, words: &str) -> u64 {
+    pub(super) async fn hold(&self, words: &str) -> u64 {
         number(&self.json(&format!("reserve {words} --label model=small")).await["hold_id"])
     }
 
-    async fn events(&self, query: &str) -> Vec<Value> {
+    pub(super) async fn events(&self, query: &str) -> Vec<Value> {
         self.http.get(&format!("/api/v1/{query}")).await["events"].as_array().unwrap().clone()
     }
 }
 
 /// A call costs 1 with the small model and 2 with the large one. Returns an administrator and the gateway of `acme/ada`.
-async fn priced(nodes: u64) -> (Cluster, User, User) {
+pub(super) async fn priced(nodes: u64) -> (Cluster, User, User) {
     let cluster = Cluster::form(Settings { nodes, sections: HTTP, ..Settings::default() }).await;
     let admin = User::of(&cluster, &Shell::new(&cluster).json("auth init").await);
     for words in [

@@ -7,6 +7,7 @@
 //! | `tenants` | a tenant's answers do not depend on its neighbour |
 //! | `figures` | a figure is the same on every interface, and gives no hidden limit away |
 //! | `billing` | actual use, caps and credits under the roles `gateway` and `billing` |
+//! | `overdraft` | the overdraft mode on each interface, under the role `gateway` |
 //! | `standing` | the standing of a scope under the least roles; links |
 //! | `past` | what a tenant reads of the past |
 //! | `streams` | watches and streams of commands while identities change |
@@ -28,6 +29,7 @@ mod keys;
 mod limits;
 mod matrix;
 mod migration;
+mod overdraft;
 mod past;
 mod provisioned;
 mod replacement;

@@ -42,7 +42,8 @@ impl Client {
     ///
     /// # Errors
     ///
-    /// [`ClientError::Rejected`] when the request has become invalid or forbidden. If the hold cannot be read, as when
+    /// [`ClientError::Rejected`] when the request has become invalid or forbidden, or a request in the overdraft mode
+    /// can no longer fit. If the hold cannot be read, as when
     /// an outage outlasts `wait_ms`, it is cancelled, and the error is that of the read. [`ClientError::Unknown`] if
     /// it may still wait or have been granted.
     pub async fn wait_for_grant(
@@ -106,9 +107,13 @@ impl Client {
                     }
                     sleep(POLL).await;
                 }
-                Ok(grant.unwrap_or_else(|| {
+                let mut outcome = grant.unwrap_or_else(|| {
                     granted(response, hold.revision, hold.expires_at_ms, hold.alternative, Vec::new())
-                }))
+                });
+                if let WaitOutcome::Granted(grant) = &mut outcome {
+                    add_overdraft(grant, hold);
+                }
+                Ok(outcome)
             }
             v1::HoldState::Waiting | v1::HoldState::Unspecified => {
                 let error = ClientError::Unavailable { last: "the answer has no known state".to_owned() };
@@ -190,9 +195,20 @@ fn granted(
     }))
 }
 
+/// The answer to a waiter could not say yet what its quotas cover.
+fn add_overdraft(grant: &mut v1::ReserveResponse, hold: v1::Hold) {
+    let Some(terms) = hold.overdraft else { return };
+    if terms.pricing() == v1::Pricing::ReportedCost {
+        let cost = hold.lines.into_iter().find(|line| line.resource == "cost_usd");
+        grant.held_cost = cost.map_or_else(|| "0".to_owned(), |line| line.held);
+    }
+    grant.overdraft = Some(terms);
+}
+
 /// An event has no status code.
 fn rejected(rejection: v1::Rejection) -> ClientError {
     let code = match &rejection.reason {
+        Some(Reason::Denied(_)) => Code::ResourceExhausted,
         Some(Reason::Malformed(_)) => Code::InvalidArgument,
         Some(Reason::UnknownScopes(_) | Reason::UnknownResources(_) | Reason::UnknownQuotas(_)) => {
             Code::NotFound

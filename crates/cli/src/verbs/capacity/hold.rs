@@ -384,6 +384,8 @@ fn notes(hold: &v1::Hold, now_ms: u64) -> String {
     let mut words = scheduling_words(hold.priority, hold.preemptible, hold.confirm_release);
     words.extend(flag_words(hold.lasting, hold.defer_cost));
     words.extend(hold.overdraft.as_ref().map(|_| "overdraft mode".to_owned()));
+    let covered = hold.overdraft.iter().flat_map(|terms| &terms.covered);
+    words.extend(covered.map(|(resource, amount)| format!("{amount} {resource} covered")));
     words.extend(hold.lease.then(|| "lease".to_owned()));
     // A waiter shows all its alternatives.
     let granted = if hold.alternatives.is_empty() { hold.alternative } else { 0 };

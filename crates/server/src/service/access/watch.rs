@@ -29,6 +29,9 @@ const MAX_LAG_MS: u64 = 750;
 /// A caller that may read a hold may follow it, so that a waiter learns of its grant and a victim of its notice.
 const FOLLOWS_HOLD: Need = Need::Filtered(&[Permission::Events, Permission::View, Permission::Settle]);
 
+/// A caller that may list the waiters may follow the ends of their waits, as a gateway does for all its calls.
+const FOLLOWS_WAITERS: Need = Need::Filtered(&[Permission::Events, Permission::View]);
+
 /// A watch that was authorized.
 pub(in crate::service) struct Guard {
     service: Service,
@@ -37,6 +40,8 @@ pub(in crate::service) struct Guard {
     scope: String,
     /// The one hold that it follows.
     hold: Option<HoldId>,
+    /// Whether it follows one hold or the waiters, and so may lack the permission `events`.
+    follows_holds: bool,
     omit_commands: bool,
     _slot: Option<Slot>,
 }
@@ -50,15 +55,29 @@ impl Service {
         request: &mut v1::WatchRequest,
     ) -> Result<Guard, Failure> {
         let mut scope = request.filter.as_ref().map(|filter| filter.scope.clone()).unwrap_or_default();
-        let hold = request.filter.as_ref().map(|filter| filter.hold_id);
-        let hold = hold.filter(|id| *id != 0 && !matches!(request.start, Some(Start::Snapshot(_))));
-        let need = if hold.is_some() { FOLLOWS_HOLD } else { need };
+        let filter = request.filter.as_ref().filter(|_| !matches!(request.start, Some(Start::Snapshot(_))));
+        let hold = filter.map(|filter| filter.hold_id).filter(|id| *id != 0);
+        let follows_holds = hold.is_some() || filter.is_some_and(|filter| filter.ends_wait);
+        let need = match hold {
+            Some(_) => FOLLOWS_HOLD,
+            None if follows_holds => FOLLOWS_WAITERS,
+            None => need,
+        };
         let caller = self.authorize(caller, need, Some(&mut scope)).await?.unwrap_or_else(|| caller.clone());
         let slot =
             caller.session.account().map(|principal| self.gate.limits.open_watch(principal)).transpose()?;
-        let omit_commands = (hold.is_some() || caller.sight.confined().is_some())
+        let omit_commands = (follows_holds || caller.sight.confined().is_some())
             && std::mem::take(&mut request.omit_commands);
-        Ok(Guard { service: self.clone(), caller, need, scope, hold, omit_commands, _slot: slot })
+        Ok(Guard {
+            service: self.clone(),
+            caller,
+            need,
+            scope,
+            hold,
+            follows_holds,
+            omit_commands,
+            _slot: slot,
+        })
     }
 }
 
@@ -107,8 +126,8 @@ impl Guard {
         Ok(())
     }
 
-    /// Without the permission `events`, only the changes of the hold itself are shown: no commands, counters or cost.
-    fn shown_of_hold(&self, hold: HoldId, events: Vec<v1::Event>) -> Vec<v1::Event> {
+    /// Without the permission `events`, only the changes of the holds themselves are shown: no commands, counters or cost.
+    fn shown_of_holds(&self, events: Vec<v1::Event>) -> Vec<v1::Event> {
         let auditor = Sight::under(&self.caller.session.rights, &[Permission::Events]);
         let shown = |mut event: v1::Event| {
             let mut whole = event.clone();
@@ -116,6 +135,7 @@ impl Guard {
                 return Some(whole);
             }
             let (sight, body) = (&self.caller.sight, event.body.as_ref()?);
+            let hold = changed_hold(body).filter(|id| self.hold.is_none_or(|wanted| wanted == *id))?;
             // A renewal names no scope.
             let is_own = matches!(body, Body::Renewed(_))
                 && sight
@@ -123,7 +143,7 @@ impl Guard {
                     .as_ref()
                     .unwrap_or(sight)
                     .sees_hold(&self.service.node.state(), hold);
-            let is_shown = changed_hold(body) == Some(hold) && (is_own || sight.event(&mut event));
+            let is_shown = is_own || sight.event(&mut event);
             let v1::Event { revision, log_time_ms, body, .. } = event;
             is_shown.then(|| v1::Event { revision, log_time_ms, body, ..Default::default() })
         };
@@ -136,9 +156,10 @@ impl Guard {
         match &mut message.item {
             Some(Item::Events(v1::WatchedEvents { events })) => {
                 let log_time_ms = events.last().map_or(0, |event| event.log_time_ms);
-                match self.hold {
-                    Some(hold) => *events = self.shown_of_hold(hold, std::mem::take(events)),
-                    None => sight.events(events),
+                if self.follows_holds {
+                    *events = self.shown_of_holds(std::mem::take(events));
+                } else {
+                    sight.events(events);
                 }
                 if self.omit_commands {
                     events.iter_mut().for_each(|event| (event.command, event.batch) = (None, None));
