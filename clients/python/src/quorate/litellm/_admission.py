@@ -18,6 +18,7 @@ LEAST_COST = Decimal("1e-9")
 ACKNOWLEDGE_SECONDS, FIRST_RENEWAL_SECONDS = 15, 3
 
 Waited = tuple[v1.Hold, list[v1.Blocking]]
+WhileConnected = Callable[[Coroutine[Any, Any, Waited]], Coroutine[Any, Any, Waited]]
 
 
 @dataclass
@@ -67,37 +68,46 @@ def _reservation(order: Order) -> v1.ReserveRequest:
     return request
 
 
+def _unpriced() -> Rejected:
+    return Rejected("neither LiteLLM nor the ledger prices this call", "PRICE_REQUIRED")
+
+
 class Admission:
     def __init__(self, client: AsyncClient, meter: Meter) -> None:
         self._client, self._meter, self._queue = client, meter, Queue(client)
 
-    async def admit(
-        self, order: Order, while_connected: Callable[[Coroutine[Any, Any, Waited]], Coroutine[Any, Any, Waited]]
-    ) -> Grant:
+    async def admit(self, order: Order, while_connected: WhileConnected) -> Grant:
         """The hold is renewed until the meter settles it. `while_connected` runs a wait, and may end it."""
-        request = _reservation(order)
+        has_cost = order.worst.cost is not None
+        if not (has_cost or order.by_token):
+            raise _unpriced()
         try:
-            answer = await self._client._reserve_or_release(request)
+            return await self._reserve(order, while_connected)
         except QuorateError as error:
             if not (error.is_outage and order.may_fail_open):
                 raise
             if error.reason != "CIRCUIT_OPEN":
                 logger.warning("calls pass without admission, and are charged later: %s", error)
-            key, has_cost = f"litellm-{uuid.uuid4().hex}", order.worst.cost is not None
-            return Grant(Pass(key, order.scope, has_cost, order.labels, order.call_id, int(time.time() * 1000)))
+        key = f"litellm-{uuid.uuid4().hex}"
+        return Grant(Pass(key, order.scope, has_cost, order.labels, order.call_id, int(time.time() * 1000)))
+
+    async def _reserve(self, order: Order, while_connected: WhileConnected) -> Grant:
+        request = _reservation(order)
+        answer = await self._client._reserve_or_release(request)
         terms, held_cost, warnings = answer.overdraft, answer.held_cost, list(answer.warnings)
-        try:
-            if has_waited := answer.hold_ended or not terms.pricing:
+        if has_waited := answer.hold_ended or not terms.pricing:
+            try:
                 held, warnings = await while_connected(self._queue.wait(answer.hold_id, answer.revision))
-                if held.state != v1.HOLD_STATE_HELD:
-                    raise await self._denial(request)
-                terms, held_cost = held.overdraft, next((it.held for it in held.lines if it.resource == "cost_usd"), "")
-            has_cost = terms.pricing == v1.PRICING_REPORTED_COST
-            if not (has_cost or (order.by_token and terms.pricing == v1.PRICING_LIST_PRICES)):
-                raise Rejected("neither LiteLLM nor the ledger prices this call", "PRICE_REQUIRED")
-        except BaseException:
-            self._meter.settle(Hold(answer.hold_id, order.scope, False), Use())
-            raise
+            except BaseException:
+                self._client._resolver.abandon(answer.hold_id, request)
+                raise
+            if held.state != v1.HOLD_STATE_HELD:
+                raise await self._denial(request)
+            terms, held_cost = held.overdraft, next((it.held for it in held.lines if it.resource == "cost_usd"), "")
+        has_cost = terms.pricing == v1.PRICING_REPORTED_COST
+        if not (has_cost or (order.by_token and terms.pricing == v1.PRICING_LIST_PRICES)):
+            self._client._resolver.abandon(answer.hold_id, request)
+            raise _unpriced()
         if not order.is_job:
             self._meter.keep_alive(answer.hold_id, order.ttl, FIRST_RENEWAL_SECONDS if has_waited else order.ttl)
         covered = {name: Decimal(amount) for name, amount in terms.covered.items()}

@@ -77,8 +77,9 @@ class Attempt:
         use = self.use(response, details.get("response_cost"))
         if use.tokens.output_tokens <= 1 and self.request.has_failed:
             return self.unlogged(True)
+        is_partial = self.request.is_cut or (self.request.is_stream and self.request.has_failed)
         # After a hang-up, LiteLLM reads a stream of the Responses API to its end.
-        is_whole = not self.request.is_cut or get(response, "type") == "response.completed"
+        is_whole = not is_partial or get(response, "type") == "response.completed"
         return use if is_whole or self._is_cache_hit() else self._counted(use, response)
 
     def unlogged(self, has_failed: bool) -> Use:
