@@ -41,7 +41,7 @@ fn an_error_names_its_field_and_what_to_give() {
         (r#"{"ttl": "5m", "ttl_ms": 5}"#, "ttl_ms: is given twice"),
         (r#"{"largest_holders": 4294967296}"#, "largest_holders: is 4294967296; give a smaller number"),
         (r#"{"labels": {"a": 1}}"#, "labels[\"a\"]: is 1; give a string"),
-        (r#"{"mode": "all"}"#, "mode: is \"all\"; give one of strict, partial, check, force"),
+        (r#"{"mode": "all"}"#, "mode: is \"all\"; give one of strict, partial, check, force, overdraft"),
         ("[]", "body: is []; give an object"),
         ("{\"job\": \"a\"} x", "body: is not JSON: trailing characters at line 1 column 14"),
     ];
