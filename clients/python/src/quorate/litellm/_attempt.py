@@ -1,35 +1,23 @@
-"""One attempt at a model: its admission, and what it has used."""
+"""One attempt at a model: its terms, and what it has used."""
 
 import time
-from collections.abc import Coroutine
 from dataclasses import dataclass
 from decimal import Decimal
 from http import HTTPStatus
 from typing import Any
 
-from fastapi import HTTPException
 from litellm.cost_calculator import get_usage_object
 from litellm.types.utils import ModelResponse, Usage
 
-from .. import Denied, QuorateError
-from ._admission import Admission, Order, Waited
-from ._batch import estimate_batch
 from ._call_types import BY_TOKEN, INTERACTION
-from ._deployments import deployment_id, deployment_labels, without_slot
 from ._estimate import Estimate
-from ._internals import BACKGROUND, BATCH, GEMINI, MESSAGES
-from ._jobs import JOB_SECONDS, Deployment, Job, find_deployment, parameters
+from ._jobs import JOB_SECONDS, Deployment, Job
 from ._meter import Hold, Pass, Use
-from ._model import Model
-from ._refusal import Refusal, answer_to, check_request, warning
 from ._request import Request
-from ._settings import Settings, label_value
 from ._tokens import Tokens, answered, get, read, reported, wrote_cache
 
 # Where LiteLLM notes the usage of a stream that broke, or that a guardrail blocked.
 BROKEN_USAGE = "combined_usage_object"
-# These read the provider's answer. By then it is too late to refuse the call, so admission loads them.
-ANSWER_HELPERS = {"agenerate_content": GEMINI, "anthropic_messages": MESSAGES}
 
 
 @dataclass
@@ -40,12 +28,13 @@ class Attempt:
     log: Any
     call_type: str
     estimate: Estimate
-    hold: Hold | Pass
     labels: dict[str, str]
     deployment: Deployment | None
-    batch_input: Use | None
+    batch_input: Use | None = None
 
-    def __post_init__(self) -> None:
+    def start(self, hold: Hold | Pass) -> None:
+        """Once it is admitted."""
+        self.hold = hold
         self._first_part, self._is_late = len(self.request.sent), self.request.has_ended
         # An earlier attempt may have left it.
         self.log.model_call_details.pop(BROKEN_USAGE, None)
@@ -56,14 +45,16 @@ class Attempt:
         return self._is_late or (request.status == HTTPStatus.OK and not (request.is_stream or has_answer))
 
     def use(self, response: object, cost: float | None) -> Use:
-        tokens, known = reported(response), self.estimate.model.known(cost)
-        if self._is_cache_hit():
-            return Use(tokens or Tokens())
-        if tokens is None and self.call_type in BY_TOKEN:
+        tokens = reported(response)
+        if tokens is None and self.call_type in BY_TOKEN and not self._is_cache_hit():
             return self.guess(answered(response))
-        if known is None and self.hold.has_cost:
-            return self.guess(tokens.output_tokens if tokens else 0)
-        return Use(tokens or Tokens(), known)
+        return self.priced(tokens or Tokens(), cost)
+
+    def priced(self, tokens: Tokens, cost: float | None) -> Use:
+        if self._is_cache_hit():
+            return Use(tokens)
+        known = self.estimate.model.known(cost)
+        return self.guess(tokens.output_tokens) if known is None and self.hold.has_cost else Use(tokens, known)
 
     def logged(self) -> Use | None:
         """LiteLLM notes this before it calls any logger, which may hang."""
@@ -120,69 +111,3 @@ class Attempt:
 
     def _is_cache_hit(self) -> bool:
         return get(self.log, "caching_details", "cache_hit") is True
-
-
-async def admit(
-    admission: Admission, settings: Settings, request: Request, call: dict[str, Any], call_type: str, wait: float
-) -> Attempt:
-    """Raises `Refusal`. Adds an output limit to `call` if the quotas cannot cover the model's maximum."""
-    request.budget = ""
-    request.headers.clear()
-    log = call["litellm_logging_obj"]
-    try:
-        model = Model(call)
-        check_request(call)
-        if helpers := ANSWER_HELPERS.get(call_type):
-            helpers.load()
-        estimate = Estimate(call, call_type, model, settings.output_tokens)
-        deployment = _job_deployment(call, call_type)
-        labels = deployment_labels(deployment[0] if deployment else deployment_id(call), model.label) | request.labels
-        batch, shown = None, None
-        if deployment and call_type == "acreate_batch":
-            # A batch is many calls, so its minimum is its worst case.
-            batch, shown = await estimate_batch(call, parameters(deployment), settings.output_tokens)
-        order = Order(
-            request.scope,
-            labels,
-            label_value(str(log.litellm_call_id or "")),
-            least=batch or estimate.least(),
-            worst=batch or estimate.worst(),
-            ttl=JOB_SECONDS if deployment else settings.ttl,
-            wait=wait - request.waited,
-            by_token=call_type in BY_TOKEN,
-            is_job=bool(deployment),
-            is_batch=bool(batch),
-            may_fail_open=not deployment and settings.fails_open(request.scope),
-        )
-
-        async def while_connected(waiting: Coroutine[Any, Any, Waited]) -> Waited:
-            with without_slot(deployment_id(call)):
-                return await request.while_connected(waiting)
-
-        grant = await admission.admit(order, while_connected)
-    except HTTPException as error:
-        raise Refusal(error) from None
-    except (ValueError, TypeError) as error:
-        raise Refusal(HTTPException(400, str(error))) from None
-    except QuorateError as error:
-        answer = answer_to(error, model.label, request.scope)
-        request.headers.update(answer.headers or {})
-        raise Refusal(answer, fall_back=settings.fallback and isinstance(error, Denied)) from None
-    request.budget = grant.budget
-    if text := warning(grant.warnings, request.scope):
-        request.headers["x-quorate-warning"] = text
-    if grant.covered and (limit := estimate.lowered(grant.covered)):
-        call.update(estimate.limit(limit))
-        request.headers["x-quorate-max-tokens"] = str(limit)
-    return Attempt(request, log, call_type, estimate, grant.hold, labels, deployment, shown)
-
-
-def _job_deployment(call: dict[str, Any], call_type: str) -> Deployment | None:
-    is_background = call_type in BY_TOKEN and (call.get("background") or get(call, "extra_body", "background"))
-    if is_background and call_type != "aresponses":
-        raise ValueError("background calls can be metered only on /v1/responses")
-    if not is_background and call_type != "acreate_batch":
-        return None
-    # A job that could not be polled must not start.
-    (BACKGROUND if is_background else BATCH).load()
-    return find_deployment(call)

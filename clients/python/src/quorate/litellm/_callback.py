@@ -1,8 +1,9 @@
 """LiteLLM's hooks. Callers control a request's metadata and call id, so neither carries the scope or the hold."""
 
 import asyncio
-from collections.abc import Mapping
+from collections.abc import Callable, Mapping
 from contextlib import suppress
+from functools import partial
 from typing import Any
 
 from fastapi import HTTPException
@@ -12,17 +13,17 @@ from litellm.integrations.custom_logger import CustomLogger
 from litellm.proxy.proxy_server import app
 
 from ._admission import Admission
-from ._attempt import Attempt, admit
+from ._attempt import Attempt
 from ._call_types import ALLOWED, DEFAULT_MODERATION, GENERATIVE, GOOGLE, INTERACTION, METERED
 from ._caps import CapCheck
 from ._internals import GEMINI, MESSAGES
 from ._jobs import RUNNING, Jobs
-from ._meter import REPORT_WAIT_SECONDS, WAIT_SECONDS, Hold, Meter, Use, spawn
+from ._meter import REPORT_WAIT_SECONDS, Hold, Meter, Use, spawn
 from ._prompt import remember
 from ._refusal import Refusal, check_request
 from ._request import Middleware, Request, current, not_metered
 from ._settings import Settings
-from ._tokens import get
+from ._tokens import Tokens, get, reported
 
 # These routes try the loggers with a mock call, which reaches no model.
 LOGGER_TESTS = ("/key/health", "/health/services")
@@ -35,7 +36,7 @@ class QuorateCallback(CustomLogger):
         super().__init__()
         self._settings = settings
         self._meter = Meter(settings.client, settings.spool)
-        self._admission = Admission(settings.client, self._meter)
+        self._admission = Admission(settings, self._meter)
         self._jobs = Jobs(self._meter, settings.spool)
         self._caps = CapCheck(settings)
         # By the id of the logging object, which a call shares with its retries and fallbacks.
@@ -82,7 +83,7 @@ class QuorateCallback(CustomLogger):
             # LiteLLM translates between APIs by a nested call of another type.
             if earlier.call_type != name:
                 return None
-            await self._settle(earlier, earlier.unlogged(has_failed=True))
+            self._settle(earlier, earlier.unlogged(has_failed=True))
         if name not in GENERATIVE:
             # LiteLLM cannot stream these, and reports no use if it is asked to.
             kwargs.pop("stream", None)
@@ -91,7 +92,7 @@ class QuorateCallback(CustomLogger):
             kwargs["model"] = DEFAULT_MODERATION
         # A further call of a request, as for a guardrail, must not wait for the call that waits for it.
         wait = min(self._settings.wait, REPORT_WAIT_SECONDS) if self._of_request() else self._settings.wait
-        attempt = self._open[id(log)] = await admit(self._admission, self._settings, request, kwargs, name, wait)
+        attempt = self._open[id(log)] = await self._admission.admit(request, kwargs, name, wait)
         if isinstance(attempt.hold, Hold):
             self._caps.on_admission(request.scope)
         if request.has_ended:
@@ -108,13 +109,17 @@ class QuorateCallback(CustomLogger):
             return
         if call_type == "aresponses":
             remember(response)
-        if not self._follow(attempt, response):
-            if attempt.call_type == "agenerate_content":
-                response = GEMINI._generate_content_result_as_model_response(attempt.log, response) or response
-            elif attempt.call_type == "anthropic_messages" and isinstance(response, dict):
-                response = MESSAGES._handle_anthropic_messages_response_logging(attempt.log, response)
-            cost = attempt.log.response_cost_calculator(response, litellm_model_name=request_data.get("model"))
-            await self._settle(attempt, attempt.use(response, cost))
+        if self._follow(attempt, response):
+            return
+        if attempt.call_type == "agenerate_content":
+            response = GEMINI._generate_content_result_as_model_response(attempt.log, response) or response
+        elif attempt.call_type == "anthropic_messages" and isinstance(response, dict):
+            response = MESSAGES._handle_anthropic_messages_response_logging(attempt.log, response)
+        cost = partial(attempt.log.response_cost_calculator, response, litellm_model_name=request_data.get("model"))
+        if not (tokens := reported(response)):
+            self._settle(attempt, attempt.use(response, cost()))
+        elif self._take(attempt):
+            attempt.request.settlement = spawn(self._charge(attempt, tokens, cost))
 
     async def async_post_call_streaming_deployment_hook(
         self, request_data: Mapping[str, Any], response_chunk: object, call_type: str
@@ -131,7 +136,7 @@ class QuorateCallback(CustomLogger):
     ) -> None:
         attempt = self._open.get(id(request_data.get("litellm_logging_obj")))
         if attempt and not _is_auxiliary(attempt.request, request_data, call_type):
-            await self._settle(attempt, attempt.guess(0) if _is_cut(attempt.request, exception) else Use())
+            self._settle(attempt, attempt.guess(0) if _is_cut(attempt.request, exception) else Use())
 
     async def async_post_call_failure_hook(
         self, request_data: Mapping[str, Any], original_exception: Exception, **_: object
@@ -143,7 +148,7 @@ class QuorateCallback(CustomLogger):
                 request.is_stopped = True
         else:
             for attempt in self._of_request():
-                await self._settle(attempt, attempt.unlogged(not _is_cut(attempt.request, original_exception)))
+                self._settle(attempt, attempt.unlogged(not _is_cut(attempt.request, original_exception)))
 
     def _resume(self) -> None:
         if not self._has_resumed:
@@ -193,14 +198,21 @@ class QuorateCallback(CustomLogger):
                 while self._is_open(attempt) and not attempt.logged():
                     await asyncio.sleep(pause := min(2 * pause, 0.5))
         if self._is_open(attempt):
-            await self._settle(attempt, attempt.logged() or attempt.unlogged(request.has_failed))
+            self._settle(attempt, attempt.logged() or attempt.unlogged(request.has_failed))
 
-    async def _settle(self, attempt: Attempt, use: Use) -> None:
+    async def _charge(self, attempt: Attempt, tokens: Tokens, calculate: Callable[[], float | None]) -> str:
+        """LiteLLM prices a response just after the hook. A task mostly finds that cost, and need not compute it."""
+        cost = None
+        with suppress(Exception):
+            cost = calculate()
+        settlement = self._meter.settle(attempt.hold, attempt.priced(tokens, cost), labels=attempt.labels)
+        return await settlement if isinstance(attempt.hold, Hold) else ""
+
+    def _settle(self, attempt: Attempt, use: Use) -> None:
         if self._take(attempt):
             settlement = self._meter.settle(attempt.hold, use, labels=attempt.labels)
             if isinstance(attempt.hold, Hold):
-                await asyncio.wait([settlement], timeout=WAIT_SECONDS)
-            attempt.request.budget = settlement.result() if settlement.done() else ""
+                attempt.request.settlement = settlement
 
     def _is_open(self, attempt: Attempt) -> bool:
         return self._open.get(id(attempt.log)) is attempt

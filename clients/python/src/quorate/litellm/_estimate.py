@@ -7,7 +7,7 @@ from typing import Any
 
 from litellm.types.utils import ModelResponse, Usage
 
-from ._call_types import GENERATIVE, IMAGES, VIDEOS
+from ._call_types import BY_TOKEN, GENERATIVE, IMAGES, VIDEOS
 from ._internals import IMAGE, OCR, REASONING, RERANK, TRANSCRIPTION, VIDEO
 from ._meter import Use
 from ._model import Model
@@ -58,7 +58,7 @@ class Estimate:
             return None
         most_output = Decimal(self.output * self._choices)
         outputs = [covered.get("output_tokens", most_output), covered.get("tokens", Decimal("inf")) - self.known]
-        if "cost_usd" in covered and (cost := self.least(self.output).cost):
+        if "cost_usd" in covered and (cost := self._use(self._least(self.output), is_worst=False).cost):
             outputs.append(most_output * covered["cost_usd"] / cost)
         limit = max(int(min(outputs) / self._choices), LEAST_OUTPUT + self._thinking_budget())
         window, most = self.model.max_input, self.model.max_output or 0
@@ -77,20 +77,27 @@ class Estimate:
     def ceiling(self) -> Tokens:
         return Tokens(self._most, self.output * self._choices)
 
-    def worst(self) -> Use:
-        return self._use(self.ceiling(), is_worst=True)
+    def bounds(self) -> tuple[Use, Use]:
+        """The least and the worst case."""
+        least, worst = self._least(1), self._use(self.ceiling(), is_worst=True)
+        # LiteLLM's calculator is slow. If it has priced the worst case plainly, a smaller call has no surcharge either.
+        is_plain = self._call_type in BY_TOKEN and worst.cost and worst.cost == self.model.listed_cost(worst.tokens)
+        if is_plain and (cost := self.model.listed_cost(least)):
+            return Use(least, cost), worst
+        return self._use(least, is_worst=False), worst
 
-    def least(self, output: int = 1) -> Use:
+    def charge(self, output_tokens: int, input_tokens: int = 0) -> Use:
+        """For unreported use: this output, and by default the input that the request shows."""
+        return self._use(self._tokens(input_tokens or self.known, output_tokens, False), is_worst=False)
+
+    def _least(self, output: int) -> Tokens:
         """The input that the request shows, read from the provider's cache if it may be there."""
         may_be_cached = self.known >= CACHEABLE_TOKENS and "claude" not in self.model.name
-        return self.charge(min(output, self.output) * self._choices, is_cached=may_be_cached)
+        return self._tokens(self.known, min(output, self.output) * self._choices, may_be_cached)
 
-    def charge(self, output_tokens: int, input_tokens: int = 0, is_cached: bool = False) -> Use:
-        """For unreported use: this output, and by default the input that the request shows."""
-        is_cached = (is_cached or self.asks_for_cache) and self._call_type in GENERATIVE
-        known = input_tokens or self.known
-        cached = known - 1 if is_cached else 0
-        return self._use(Tokens(known - cached, output_tokens, cached), is_worst=False)
+    def _tokens(self, prompt: int, output: int, is_cached: bool) -> Tokens:
+        cached = prompt - 1 if (is_cached or self.asks_for_cache) and self._call_type in GENERATIVE else 0
+        return Tokens(prompt - cached, output, cached)
 
     def _thinking_budget(self) -> int:
         """Claude rejects a limit below it."""

@@ -19,8 +19,6 @@ OPTIONAL = ("api_calls", "connections", "tokens")
 RETRY_SECONDS, RETRIES_AT_ONCE = 1, 16
 # A late charge can meet a lock, a full table of keys, or a ledger whose clock has not reached its time yet.
 PASSING, PASSING_SECONDS = ("LOCKED", "KEY_TABLE_FULL", "MALFORMED"), 60
-# A response waits so long for the ledger, so that the user's next call finds the unused estimate returned.
-WAIT_SECONDS = 2
 # After the end of a stream, LiteLLM has so long to report the use.
 REPORT_WAIT_SECONDS = 3
 

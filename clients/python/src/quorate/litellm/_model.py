@@ -7,12 +7,17 @@ from collections.abc import Mapping
 from contextlib import suppress
 from decimal import Decimal
 from importlib.resources import files
+from operator import mul
 from typing import Any
 
 from litellm import completion_cost, get_llm_provider, get_model_info
 from litellm.litellm_core_utils.litellm_logging import use_custom_pricing_for_model
 
 from ._internals import OPENAI, VERTEX
+from ._tokens import Tokens
+
+# In the order of `Tokens`.
+PRICES = ("input_cost_per_token", "output_cost_per_token", "cache_read_input_token_cost")
 
 
 def _is_free(entry: Mapping[str, Any]) -> bool:
@@ -54,6 +59,7 @@ class Model:
             listed = get_model_info(base) if base else get_model_info(self.name, self.provider)
         self.max_input: int | None = configured.get("max_input_tokens") or listed.get("max_input_tokens")
         self.max_output: int | None = configured.get("max_output_tokens") or listed.get("max_output_tokens")
+        self._listed = listed
         is_custom = use_custom_pricing_for_model({**request, "metadata": {"model_info": configured}})
         self._is_free = _is_free({**configured, **request}) if is_custom else LISTED_AS_FREE.get(base or self.label)
         self._pricing = {
@@ -74,6 +80,11 @@ class Model:
         with suppress(Exception):
             return self.known(completion_cost(response, **self._pricing, **arguments))
         return self.known(0)
+
+    def listed_cost(self, tokens: Tokens) -> Decimal | None:
+        """At the plain prices of the price file, which know nothing of tiers, tools or a deployment's own prices."""
+        prices = [self._listed.get(name) if count else 0 for name, count in zip(PRICES, tokens, strict=True)]
+        return None if None in prices else self.known(sum(map(mul, prices, tokens)))
 
     def known(self, cost: float | None) -> Decimal | None:
         """LiteLLM also gives 0 for a cost that it does not know."""

@@ -17,6 +17,7 @@ from ._tokens import get
 # By their names in QUORATE_LITELLM_UNMETERED. The queue lets a caller set prices, and no hook sees a run.
 UNMETERED_ROUTES = {"queue": r"/queue/chat/completions/?$", "arun_thread": r"/threads/[^/]+/runs/?$"}
 CLIENT_CLOSED_REQUEST = 499
+SETTLE_SECONDS = 2
 LAST_EVENT = re.compile(rb'data: \[DONE]|"(message_stop|finishReason|response\.completed|response\.incomplete)"')
 
 Result = TypeVar("Result")
@@ -36,6 +37,8 @@ class Request:
     # The seconds that its attempts have spent in the queue.
     waited: float = 0
     budget: str = ""
+    # The charge of its last attempt, which gives the remaining budget.
+    settlement: asyncio.Task[str] | None = None
     headers: dict[str, str] = field(default_factory=dict)
     status: int = 0
     sent: list[bytes] = field(default_factory=list)
@@ -56,6 +59,12 @@ class Request:
     def is_cut(self) -> bool:
         """Whether a stream has ended early. Many callers hang up as soon as they have its last event."""
         return self.is_stream and not self.is_complete and not LAST_EVENT.search(b"".join(self.sent[-2:]))
+
+    async def settled(self) -> None:
+        """Waits briefly for the ledger, so that the user's next call finds the unused estimate returned."""
+        if settlement := self.settlement:
+            await asyncio.wait([settlement], timeout=SETTLE_SECONDS)
+            self.budget, self.settlement = settlement.result() if settlement.done() else "", None
 
     async def while_connected(self, waiting: Coroutine[Any, Any, Result]) -> Result:
         """LiteLLM would make the call for a caller that has hung up while it waited."""
@@ -104,6 +113,7 @@ class Middleware:
 
         async def relay(message: dict[str, Any]) -> None:
             if message["type"] == "http.response.start":
+                await request.settled()
                 request.status = message["status"]
                 request.is_stream = b"event-stream" in dict(message.get("headers", ())).get(b"content-type", b"")
                 message["headers"] = _headers(request, message.get("headers", ()))

@@ -95,8 +95,8 @@ class Settings:
         if not set(self.label_names) <= {*LABELS, "team"}:
             raise ValueError(f"QUORATE_LITELLM_LABELS is {labels!r}: it can list {', '.join(LABELS)}")
         self.unmetered = environment.get("QUORATE_LITELLM_UNMETERED", "").replace(",", " ").split()
-        subtrees = environment.get("QUORATE_LITELLM_FAIL_OPEN", "").split(",")
-        self._open_subtrees = tuple(f"{path.strip(' /')}/" for path in subtrees if path.strip(" /"))
+        subtrees = environment.get("QUORATE_LITELLM_FAIL_OPEN", "")
+        self._open_subtrees = tuple(f"{path.strip(' /')}/" for path in subtrees.split(",") if path.strip(" /"))
         self._scope = environment.get("QUORATE_LITELLM_SCOPE") or "llm/{user_id|team_id}"
         choices = [choice for field in FIELD.findall(self._scope) for choice in field.split("|")]
         is_unmatched = {"{", "}"} & set(FIELD.sub("", self._scope))
@@ -107,7 +107,7 @@ class Settings:
             logger.warning("all callers share the scope %s: put {user_id} into QUORATE_LITELLM_SCOPE", self._scope)
         root = self._scope.split("/")[0]
         if "{" not in root and not all(subtree.startswith(f"{root}/") for subtree in self._open_subtrees):
-            raise ValueError(f"QUORATE_LITELLM_FAIL_OPEN must list scopes at or below {root}, with commas")
+            raise ValueError(f"QUORATE_LITELLM_FAIL_OPEN is {subtrees!r}: give scopes at or below {root}, with commas")
 
     def fails_open(self, scope: str) -> bool:
         return f"{scope}/".startswith(self._open_subtrees)

@@ -26,9 +26,10 @@ class Spool:
         """Outlasts the process. After a failure, the record is still settled from memory."""
         try:
             self._directory.mkdir(0o700, parents=True, exist_ok=True)
-            with tempfile.NamedTemporaryFile("w", dir=self._directory, delete=False) as file:
-                json.dump(record, file, default=str)
-            os.replace(file.name, self._directory / name)
+            descriptor, path = tempfile.mkstemp(dir=self._directory)
+            with open(descriptor, "wb") as file:
+                file.write(json.dumps(record, default=str).encode())
+            os.replace(path, self._directory / name)
             self._is_failing = False
         except OSError as error:
             if not self._is_failing:
