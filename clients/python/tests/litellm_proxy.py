@@ -28,8 +28,9 @@ ENVIRONMENT = {f"LITELLM_LOCAL_{name}": "True" for name in BUNDLED} | {
     # The proxy's own grpcio and protobuf come first.
     "PYTHONPATH": f"{next(VENV.glob('lib/*/site-packages'))}:{Path(quorate.__file__).parents[1]}",
 }
-# Virtual keys need a database. Here the key `sk-NAME` belongs to the user NAME.
-# `/costs/NAME` lists the costs that LiteLLM has logged for that user.
+# Virtual keys need a database. Here the key `sk-NAME` belongs to the user NAME, and `sk-NAME+TEAM` also to a team.
+# `/costs/NAME` lists the costs that LiteLLM has logged for that user, or for the keys of that team without a user.
+# `/requests` lists the method and the hold of each request to the ledger since it was last read.
 # `/helpers` imports the helpers of every kind of call, and lists their names.
 # The logger hangs for the users whose names begin with `hung`, and a guardrail blocks the words `forbidden` and `leak`.
 AUTH = """
@@ -41,13 +42,26 @@ from litellm.integrations.custom_guardrail import CustomGuardrail
 from litellm.integrations.custom_logger import CustomLogger
 from litellm.proxy._types import UserAPIKeyAuth
 from litellm.proxy.proxy_server import app
+from quorate._caller import Caller
+from quorate._watch import AsyncWatch
 
-costs = {}
+costs, requests = {}, []
+send, connect = Caller._send, AsyncWatch._connect
+
+def counted_send(self, method, request, *arguments):
+    requests.append((method.path.rpartition("/")[2], getattr(request, "hold_id", 0)))
+    return send(self, method, request, *arguments)
+
+def counted_connect(*arguments):
+    requests.append(("Watch", 0))
+    return connect(*arguments)
+
+Caller._send, AsyncWatch._connect = counted_send, counted_connect
 
 class Oracle(CustomLogger):
     async def async_log_success_event(self, kwargs, response_obj, start_time, end_time):
         record = kwargs["standard_logging_object"]
-        user = record["metadata"]["user_api_key_user_id"]
+        user = record["metadata"]["user_api_key_user_id"] or record["metadata"]["user_api_key_team_id"]
         costs.setdefault(user, []).append(record["response_cost"])
         if user and user.startswith("hung"):
             await asyncio.Event().wait()
@@ -71,16 +85,23 @@ class Guard(CustomGuardrail):
 litellm.logging_callback_manager.add_litellm_async_success_callback(Oracle())
 app.get("/costs/{user}")(lambda user: costs.get(user, []))
 
+@app.get("/requests")
+async def take_requests():
+    taken, requests[:] = requests[:], []
+    return taken
+
 @app.get("/helpers")
 def helpers():
     from quorate.litellm import _internals
     return [name for it in vars(_internals).values() if isinstance(it, _internals.Helpers) for name in it.load()]
 
 async def authenticate(request, api_key):
-    name = api_key.removeprefix("sk-") or None
+    name, team = (part or None for part in api_key.removeprefix("sk-").partition("+")[::2])
+    identity = {"user_id": name, "user_email": name and f"{name}@example.com", "team_id": team}
+    identity["team_alias"] = team and team.title()
     role = "proxy_admin" if name == "admin" else None
     logs = {"logging": [{"callback_name": "none", "callback_vars": {}}]} if request.url.path == "/key/health" else {}
-    return UserAPIKeyAuth(api_key=api_key, user_id=name, key_alias=name, user_role=role, metadata=logs)
+    return UserAPIKeyAuth(api_key=api_key, key_alias=name, user_role=role, metadata=logs, **identity)
 """
 # Runs the proxy as if its release lacked these parts.
 WITHOUT = """
@@ -107,6 +128,7 @@ MODELS = {
     "fine-tune": "openai/ft:gpt-4o-mini-2024-07-18:acme::a1",
     "own-price": "openai/own-price",
     "free": "openai/free",
+    "gpt-4o-or-free": "openai/gpt-4o",
     "one-slot": "openai/small",
     "bridged": "openai/responses/gpt-5-mini",
     "openai/*": "openai/*",
@@ -127,6 +149,7 @@ PARAMETERS = {
     "one-slot": {"max_parallel_requests": 1},
     "free": {"input_cost_per_token": 0, "output_cost_per_token": 0},
 }
+FRONTIER = ("gpt-5", "claude-opus-4-7")
 
 
 def eventually(check: Callable[[], Result], seconds: float = PATIENCE) -> Result:
@@ -149,8 +172,11 @@ def configuration(provider: str, more: Sequence[object]) -> str:
         parameters = {"model": model, "api_base": base, "api_key": f"key-{number}", **PARAMETERS.get(name, {})}
         info = {"base_model": "azure/gpt-4o-mini"} if name == "azure" else {}
         info["id"] = f"id-{name}" if number < len(MODELS) else "second"
+        if name in FRONTIER:
+            info["quorate_labels"] = {"family": "frontier"}
         deployments.append({"model_name": name, "litellm_params": parameters, "model_info": info})
     fallbacks = [{"large-or-small": ["small"]}, {"small-or-large": ["large"]}, {"gpt-4o-or-mini": ["gpt-4o-mini"]}]
+    fallbacks.append({"gpt-4o-or-free": ["free"]})
     search = {"search_provider": "tavily", "api_base": provider, "api_key": "key"}
     cache = {"type": "local", "mode": "default_off"}
     sections = {

@@ -1,6 +1,8 @@
 """A user of the proxy, and the fixtures that the tests of `quorate.litellm` share."""
 
 import json
+import os
+import subprocess
 import threading
 import uuid
 from collections.abc import Iterator, Mapping
@@ -27,12 +29,15 @@ ESTIMATED_INPUT = 4
 
 @dataclass
 class User:
+    """Without a `key`, it calls with the one that belongs to its name."""
+
     name: str
     port: int
     cluster: Any
     admin: Client
     models: ModelServer
     headers: Any = None
+    key: str = ""
 
     @property
     def scope(self) -> str:
@@ -48,6 +53,14 @@ class User:
         policy["limit"] = {"amount": amount}
         self.admin.call(rpc.Quotas.SetQuota, v1.SetQuotaRequest(scope=self.scope, resource=resource, policy=policy))
 
+    def set_quota(self, resource: str, *arguments: str) -> None:
+        self.run("quota", "set", self.scope, resource, *arguments)
+
+    def run(self, *arguments: str) -> Any:
+        """The answer of the command line."""
+        command = [os.environ["QUORATE_BIN"], "--output", "json", *arguments]
+        return json.loads(subprocess.check_output(command, env=self.cluster.environment))
+
     def markup(self, percent: str = "0%") -> None:
         self.admin.call(rpc.Quotas.SetPrice, v1.SetPriceRequest(scope=self.scope, resource="cost_usd", amount=percent))
 
@@ -60,18 +73,29 @@ class User:
         elif body:
             body = json.dumps(body)
         with closing(HTTPConnection("127.0.0.1", self.port, timeout=3 * PATIENCE)) as connection:
-            headers = {"authorization": f"Bearer sk-{self.name}", "content-type": kind, **headers}
+            headers = {"authorization": f"Bearer sk-{self.key or self.name}", "content-type": kind, **headers}
             connection.request(method, path, body, headers)
-            return read(connection.getresponse(), status)
+            response = connection.getresponse()
+            self.headers = response.headers
+            return read(response, status)
 
     def held(self, resource: str = "cost_usd") -> Decimal:
         return self.admin.usage(self.scope, resource).held
+
+    def await_waiters(self, count: int) -> None:
+        def check() -> None:
+            request = v1.ListHoldsRequest(scope=self.scope, include_waiters=True, page_size=1000)
+            states = [hold.state for hold in self.admin.call(rpc.Query.ListHolds, request).holds]
+            assert states.count(v1.HOLD_STATE_WAITING) == count
+
+        eventually(check)
 
     def spent(self) -> Decimal:
         """Waits until nothing is held."""
 
         def check() -> None:
-            assert not self.admin.call(rpc.Query.ListHolds, v1.ListHoldsRequest(scope=self.scope)).holds
+            request = v1.ListHoldsRequest(scope=self.scope, include_waiters=True)
+            assert not self.admin.call(rpc.Query.ListHolds, request).holds
 
         eventually(check)
         return self.admin.usage(self.scope, "cost_usd").used
@@ -88,7 +112,7 @@ class User:
             "responses": {"input": prompt},
             "embeddings": {"input": prompt},
         }.get(route, {"messages": [{"role": "user", "content": prompt}], "max_tokens": 100})
-        headers = {"authorization": f"Bearer sk-{self.name}", "content-type": "application/json"}
+        headers = {"authorization": f"Bearer sk-{self.key or self.name}", "content-type": "application/json"}
         # Callers choose this id, so all calls here share one.
         headers["x-litellm-call-id"] = "same"
         with closing(HTTPConnection("127.0.0.1", self.port, timeout=3 * PATIENCE)) as connection:

@@ -1,7 +1,6 @@
 """`quorate.litellm` in the real proxy, under a `gateway` key. The ledger must equal the model server's own count."""
 
 import json
-import os
 import subprocess
 from concurrent.futures import ThreadPoolExecutor
 from dataclasses import replace
@@ -191,8 +190,8 @@ def test_a_fallback_needs_room_at_its_own_price(user: User) -> None:
     user.ask("fail-small", model="small-or-large", n=100_000, max_tokens=1, status=500)
     assert user.models.calls == 0
     user.ask("fail-small", model="small-or-large", stream=True)
-    user.ask(model="large-or-small", n=100_000, max_tokens=1, status=429)
-    assert [user.models.tokens[model, "output_tokens"] for model in ("large", "small")] == [3, 0]
+    user.ask(model="large-or-small", n=100_000, max_tokens=1)
+    assert [user.models.tokens[model, "output_tokens"] for model in ("large", "small")] == [3, 3]
     user.assert_charged()
 
 
@@ -205,7 +204,7 @@ def test_a_rate_gets_unused_tokens_back_and_its_denials_cool_no_deployment_down(
     for _ in range(20):
         with user.send(model="small") as connection:
             response = connection.getresponse()
-            assert read(response, 429) == "quota exceeded: output_tokens"
+            assert read(response, 429).startswith("quota exceeded: your rate of output_tokens is used up until ")
             assert 79 <= int(response.headers["retry-after"]) / 3600 <= 80
     user.limit("output_tokens", "1000")
     user.ask(model="small")
@@ -226,10 +225,6 @@ def test_no_charge_is_lost_when_the_leader_is_killed(user: User) -> None:
 
 @full
 def test_a_consumer_key_admits_nothing_and_a_long_call_keeps_its_hold(user: User, tmp_path: Path) -> None:
-    def quorate(*arguments: str) -> Any:
-        command = [os.environ["QUORATE_BIN"], "--output", "json", *arguments]
-        return json.loads(subprocess.check_output(command, env=user.cluster.environment))
-
     def holds() -> Any:
         return user.admin.call(rpc.Query.ListHolds, v1.ListHoldsRequest(scope=user.scope)).holds
 
@@ -239,11 +234,11 @@ def test_a_consumer_key_admits_nothing_and_a_long_call_keeps_its_hold(user: User
     def loss_is_logged() -> None:
         assert f"charged for {user.scope}:input_tokens=9 " in (tmp_path / "proxy.log").read_text()
 
-    token = quorate("auth", "key", "create", user.name, "--role", "consumer", "--scope", "llm")["token"]
+    token = user.run("auth", "key", "create", user.name, "--role", "consumer", "--scope", "llm")["token"]
     environment = user.cluster.environment | {"QUORATE_TOKEN": token, "QUORATE_LITELLM_TTL_SECONDS": "3"}
     with start_proxy(tmp_path, user.models.url, environment) as user.port:
         assert user.ask(status=403) == "the quota ledger refused this call: PERMISSION_DENIED"
-        quorate("auth", "grant", user.name, "gateway", "llm")
+        user.run("auth", "grant", user.name, "gateway", "llm")
         with user.send("wait") as connection:
             user.await_calls(1)
             eventually(partial(is_renewed, holds()[0].expires_at_ms))
@@ -253,7 +248,7 @@ def test_a_consumer_key_admits_nothing_and_a_long_call_keeps_its_hold(user: User
         user.models.reset()
         with user.send("wait") as connection:
             user.await_calls(1)
-            quorate("auth", "revoke", user.name, "gateway", "llm")
+            user.run("auth", "revoke", user.name, "gateway", "llm")
             user.models.proceed.set()
             read(connection.getresponse())
         eventually(loss_is_logged)
@@ -300,7 +295,8 @@ def test_an_outage_admits_nothing_and_delays_the_charge(user: User) -> None:
         ("LITELLM_SCOPE", "llm/{end_user_id}"),
         ("LITELLM_TTL_SECONDS", "0"),
         ("LITELLM_WAIT_SECONDS", "-1"),
-        ("LITELLM_LABELS", "team"),
+        ("LITELLM_LABELS", "user"),
+        ("LITELLM_FAIL_OPEN", "llm/ada,lmm/bob"),
         ("LITELLM_SPOOL", __file__),
     ],
 )

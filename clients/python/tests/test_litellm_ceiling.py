@@ -7,7 +7,6 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
 from decimal import Decimal
-from functools import partial
 from pathlib import Path
 
 import pytest
@@ -73,14 +72,10 @@ def test_a_model_of_unknown_maximum_is_not_cut_below_its_budget(user: User) -> N
     assert [request.get("max_tokens") for request in user.models.requests] == [None, 994]
 
 
-def test_a_waiter_is_next_for_the_overdraft(user: User) -> None:
-    def names() -> None:
-        holds = user.admin.call(rpc.Query.ListHolds, v1.ListHoldsRequest(scope=user.scope)).holds
-        assert "litellm-next" in [hold.name for hold in holds]
-
-    running = user.admin.reserve(Line(user.scope, "cost_usd", "0.01"), name="litellm-overdraft").hold_id
+def test_no_later_call_overtakes_a_waiter(user: User) -> None:
+    running = user.admin.reserve(Line(user.scope, "cost_usd", 1)).hold_id
     with user.send(max_tokens=200_000) as waiter:
-        eventually(names)
+        user.await_waiters(1)
         user.admin.release(running)
         user.ask(max_tokens=300_000)
         read(waiter.getresponse())
@@ -90,7 +85,7 @@ def test_a_waiter_is_next_for_the_overdraft(user: User) -> None:
 
 def test_a_wallet_that_is_too_low_for_the_input_awaits_credit(user: User) -> None:
     user.limit("cost_usd", "0.000001")
-    assert user.ask(status=429) == "quota exceeded: cost_usd"
+    assert user.ask(status=429) == "quota exceeded: your balance of cost_usd is used up, and does not reset"
 
 
 @pytest.mark.parametrize("own", ["1", "10"])
@@ -146,50 +141,41 @@ def test_a_stored_conversation_of_unknown_size_is_answered(user: User) -> None:
     assert "three" in user.ask("plain", "responses", model="gpt-5.4", previous_response_id=last)
 
 
-def test_an_idle_rate_covers_an_answer_up_to_its_whole_size(user: User) -> None:
+def test_a_rate_delays_calls_and_cuts_no_answer(user: User) -> None:
     user.markup()
     user.limit("output_tokens", "1000000", rate="10000/2s")
     user.models.usage = {"completion_tokens": 10_000}
     # Each call empties the bucket, and the next waits for the refill.
     for limit in (None, 32_000, None):
         user.ask(model="gpt-4o", max_tokens=limit)
-    assert [request["max_tokens"] for request in user.models.requests] == [10_000, 32_000, 10_000]
+    assert [request.get("max_tokens") for request in user.models.requests] == [None, 32_000, None]
 
 
 def test_a_waiter_takes_no_slot_and_finds_the_room_of_another_worker_unless_it_has_hung_up(user: User) -> None:
-    def denials() -> int:
-        request = v1.ListEventsRequest(filter=v1.EventFilter(scope=user.scope, kinds=["denied"]))
-        return len(user.admin.call(rpc.Events.ListEvents, request).events)
-
-    def await_denials(count: int) -> None:
-        def check() -> None:
-            assert denials() == count
-
-        eventually(check)
-
     other = replace(user, name=f"{user.name}-other")
     other.create()
     hold = user.admin.reserve(Line(user.scope, "cost_usd", 1)).hold_id
     with user.send():
-        await_denials(1)
+        user.await_waiters(1)
+    user.await_waiters(0)
     with user.send("cached", model="one-slot") as connection:
-        await_denials(2)
+        user.await_waiters(1)
         eventually(lambda: other.ask(model="one-slot"))
         other.assert_charged()
         user.models.tokens.clear()
         user.admin.release(hold)
         read(connection.getresponse())
     user.assert_charged()
-    assert (user.models.calls, denials()) == (2, 2)
+    assert user.models.calls == 2
 
 
 def test_a_call_is_refused_for_running_calls_after_the_set_time(user: User, tmp_path: Path) -> None:
     environment = user.cluster.environment | {"QUORATE_LITELLM_WAIT_SECONDS": "0"}
     with start_proxy(tmp_path, user.models.url, environment) as user.port, user.send("wait", max_tokens=200_000):
         user.await_calls(1)
-        assert user.ask(max_tokens=200_000, status=429) == "quota exceeded: cost_usd"
+        assert user.ask(max_tokens=200_000, status=429).endswith("your balance of cost_usd is taken by running calls")
         assert user.headers["retry-after"] == "1"
-        user.ask()
+        user.ask(model="free")
 
 
 @pytest.mark.parametrize(("route", "field"), [(CHAT, "max_tokens"), ("responses", "max_output_tokens")])
@@ -233,6 +219,24 @@ def test_the_hold_covers_the_dearest_outcome(user: User, route: str, fields: Jso
     with user.send("wait", route, **fields):
         user.await_calls(1)
         assert user.held() == Decimal(held)
+
+
+@pytest.mark.parametrize(
+    ("fields", "least"),
+    [
+        ({"model": "gpt-4o"}, "0.00002"),
+        ({"model": "gpt-4o", "messages": [{"role": "user", "content": "mode wait" + "word" * 2000}]}, "0.00251625"),
+        ({"model": "gpt-4o", "service_tier": "priority"}, "0.000034"),
+        ({"model": "gpt-5", "service_tier": "flex"}, "0.0000075"),
+        ({"model": "own-price"}, "0.006"),
+    ],
+)
+def test_the_minimum_has_the_prices_of_its_call(user: User, fields: Json, least: str) -> None:
+    user.markup()
+    with user.send("wait", **fields):
+        user.await_calls(1)
+        [hold] = user.admin.call(rpc.Query.ListHolds, v1.ListHoldsRequest(scope=user.scope)).holds
+        assert Decimal(hold.overdraft.minimums["cost_usd"]) == Decimal(least)
 
 
 def test_only_a_timeout_of_the_caller_costs_the_input_that_it_shows(user: User) -> None:
@@ -419,10 +423,6 @@ def test_sessions_that_overdraw_their_caps_overdraw_the_budget_by_one_call_at_mo
 
 
 def test_a_session_has_one_overdraft_whichever_limit_lacks_room(user: User) -> None:
-    def denials(count: int) -> None:
-        request = v1.ListEventsRequest(filter=v1.EventFilter(scope=user.scope, kinds=["denied"]))
-        assert len(user.admin.call(rpc.Events.ListEvents, request).events) >= count
-
     user.markup()
     user.models.usage = {"completion_tokens": 5000}
     user.limit("cost_usd", "1", label_caps=["0.05/month,session=*"])
@@ -432,7 +432,7 @@ def test_a_session_has_one_overdraft_whichever_limit_lacks_room(user: User) -> N
         with user.send("wait", max_tokens=limits[0], **fields) as first:
             user.await_calls(calls)
             with user.send("wait", max_tokens=limits[1], **fields) as second:
-                eventually(partial(denials, 2 * calls))
+                user.await_waiters(1)
                 user.models.proceed.set()
                 assert [call.getresponse().status for call in (first, second)] == [200, 429]
 
@@ -442,7 +442,7 @@ def test_each_value_of_a_label_has_its_cap(user: User, label: str, field: str) -
     user.limit("cost_usd", "1", label_caps=[f"0.00006/month,{label}=*", f"0.00011/month,key={user.name}"])
     user.ask(**{field: "one"})
     assert user.headers["x-quorate-remaining-budget"] == "0.0000075"
-    assert user.ask(status=429, **{field: "one"}) == f"quota exceeded: cost_usd per month for {label}=*"
+    assert f"your cap on cost_usd per month for {label}=* is used up until " in user.ask(status=429, **{field: "one"})
     assert user.headers["x-quorate-remaining-budget"] == "0.0000075"
     user.ask(**{field: "long" * 100})
     assert f"for key={user.name}" in user.ask(status=429, **{field: "three"})

@@ -8,6 +8,7 @@ from concurrent.futures import ThreadPoolExecutor
 from contextlib import ExitStack
 from dataclasses import replace
 from decimal import Decimal
+from itertools import cycle, islice
 from pathlib import Path
 
 import pytest
@@ -37,58 +38,76 @@ CHAT_COST = Decimal("0.0000525")
 
 
 @pytest.fixture(scope="module")
-def gateway(models, tmp_path_factory):
+def workers(models, tmp_path_factory):
+    """Two proxies with one spool. The calls of the team `ci` pass in an outage."""
     directory = tmp_path_factory.mktemp("day")
     with ExitStack() as stack:
         kind = runpy.run_path(str(Path(__file__).parents[2] / "conformance/cluster.py"))["Cluster"]
         cluster = kind(os.environ["QUORATE_BIN"], stack)
         details = cluster.form()
         cluster.run("apply", "-f", str(EXAMPLE / "plan.yaml"))
+        cluster.run("quota", "set", "llm", "cost_usd", "unlimited")
         key = json.loads(cluster.run("auth", "key", "create", "gateway", "--role", "gateway", "--scope", "llm"))
         config = (EXAMPLE / "config.yaml").read_text().replace("model_list:\n", AGENT_MODEL % models.url)
         config = config.partition("general_settings:")[0] + AUTH_SETTINGS + GUARDRAIL
-        (directory / "config.yaml").write_text(config.replace("router_settings:", "router_settings:\n  num_retries: 0"))
-        (directory / "keys.py").write_text(AUTH)
+        config = config.replace("router_settings:", "router_settings:\n  num_retries: 0")
         environment = {"QUORATE_ENDPOINTS": ",".join(details["grpc"]), "QUORATE_CA_CERT": details["ca"]}
         environment |= {"QUORATE_TOKEN": key["token"], "PROVIDER_URL": f"{models.url}/v1"}
+        environment |= {"QUORATE_LITELLM_SPOOL": str(directory / "spool"), "QUORATE_LITELLM_FAIL_OPEN": "llm/ci"}
         command = ["litellm", "--config", "config.yaml", "--host", "127.0.0.1", "--port", "0"]
-        port = stack.enter_context(run_proxy(command, directory, models.url, environment))
         admin = stack.enter_context(Client(details["grpc"], token=details["token"], ca=details["ca"]))
-        yield User("", port, cluster, admin, models)
+
+        def start(home):
+            home.mkdir()
+            (home / "config.yaml").write_text(config)
+            (home / "keys.py").write_text(AUTH)
+            port = stack.enter_context(run_proxy(command, home, models.url, environment))
+            return User("", port, cluster, admin, models)
+
+        yield [start(directory / name) for name in ("first", "second")]
 
 
-def together(user, calls, running, *arguments, **fields):
+def on_each(workers, user):
+    return [replace(user, port=worker.port) for worker in workers]
+
+
+def together(callers, calls, running, *arguments, **fields):
     """The statuses of parallel calls, of which `running` reach the model before the first is answered."""
 
-    def ask():
-        with user.send("wait", *arguments, **fields) as connection:
+    def ask(caller):
+        with caller.send("wait", *arguments, **fields) as connection:
             response = connection.getresponse()
             response.read()
             return response.status
 
+    user = callers[0]
     with ThreadPoolExecutor(calls) as pool:
-        futures = [pool.submit(ask) for _ in range(calls)]
+        futures = [pool.submit(ask, caller) for caller in islice(cycle(callers), calls)]
         try:
             user.await_calls(running)
+            user.await_waiters(calls - running)
         finally:
             user.models.proceed.set()
     user.models.reset()
     return sorted(future.result() for future in futures)
 
 
-def assert_billed(user, unreported=0):
+def assert_billed(workers, users, unreported=0):
     """The bill is LiteLLM's own sum, and the use that a hang-up or a guardrail has kept from LiteLLM's log."""
 
     def check():
-        logged = sum(json.loads(user.request("GET", f"/costs/{user.name}")))
-        assert float(user.spent() - unreported) == pytest.approx(logged, abs=1e-7)
+        costs = [json.loads(worker.request("GET", f"/costs/{user.name}")) for worker in workers for user in users]
+        billed = sum(user.spent() for user in users)
+        assert float(billed - unreported) == pytest.approx(sum(map(sum, costs)), abs=1e-7)
 
     eventually(check)
 
 
 @full
-def test_a_working_day(gateway, models):
-    ada, bob, cluster = replace(gateway, name="ada"), replace(gateway, name="bob"), gateway.cluster
+def test_a_working_day(workers, models):
+    ada, bob, eve = (replace(workers[0], name=name) for name in ("ada", "bob", "eve"))
+    # A service account's key has a team and no user.
+    service, cluster = replace(workers[1], name="ci", key="+ci"), ada.cluster
     models.reset()
     for stream in (False, True):
         ada.ask(stream=stream, max_tokens=None)
@@ -97,10 +116,10 @@ def test_a_working_day(gateway, models):
     # Three agents run at once, and 16 calls of which the day's cap holds only some are all answered.
     models.reset()
     models.usage = CACHED
-    assert together(ada, 3, 3, "messages", **AGENT) == [200] * 3
+    assert together(on_each(workers, ada), 3, 3, "messages", **AGENT) == [200] * 3
     ada.spent()
-    assert together(ada, 16, 7, "messages", model="agent", max_tokens=128_000) == [200] * 16
-    assert_billed(ada)
+    assert together(on_each(workers, ada), 16, 7, "messages", model="agent", max_tokens=128_000) == [200] * 16
+    assert_billed(workers, [ada])
 
     # Hang-ups, in the middle of an answer and before it.
     models.usage = CACHED
@@ -111,7 +130,7 @@ def test_a_working_day(gateway, models):
     with ada.send("wait"):
         ada.await_calls(3)
     models.proceed.set()
-    assert_billed(ada)
+    assert_billed(workers, [ada])
 
     # A guardrail refuses a prompt, and then answers that the model has written.
     models.reset()
@@ -120,42 +139,66 @@ def test_a_working_day(gateway, models):
     ada.ask("leak", stream=True, status=400)
     assert models.calls == 2
     unreported = 2 * CHAT_COST
-    assert_billed(ada, unreported)
+    assert_billed(workers, [ada], unreported)
 
     # The provider is overloaded, and only the fallback's answer costs.
     assert "three" in ada.ask("overloaded", stream=True)
     with ada.send("overloaded", "messages", **AGENT) as connection:
         assert b"Overloaded" in connection.getresponse().read()
-    assert_billed(ada, unreported)
+    assert_billed(workers, [ada], unreported)
 
-    # The ledger loses its quorum, with one call running and five arriving, whose reservations are decided later.
+    # Eve may run two calls at once, and make six today, across the workers. One of them may go to the agent.
+    cluster.run("scope", "create", eve.scope)
+    cluster.run("quota", "set", eve.scope, "connections", "2")
+    cluster.run("quota", "set", eve.scope, "api_calls", "unlimited", "--rate", "6/day")
+    cluster.run("quota", "set", eve.scope, "api_calls", "--cap", "1/month,model_group=agent")
+    cluster.run("quota", "set", eve.scope, "tokens", "100000")
+    eve.ask(model="agent")
+    assert "your cap on api_calls per month for model_group=agent is used up" in eve.ask(model="agent", status=429)
+    models.reset()
+    assert together(on_each(workers, eve), 5, 2) == [200] * 5
+    assert "your rate of api_calls is used up" in eve.ask(status=429)
+    assert_billed(workers, [eve])
+    assert eve.admin.usage(eve.scope, "tokens").used == 5 * (9 + 1) + (9 + 3)
+
+    # The ledger loses its quorum, with one call running and seven arriving, whose reservations are decided later.
+    # Only the service's calls pass. They are its first, so its scope does not exist yet.
     models.reset()
     followers = [process for node, process in cluster.processes.items() if node != cluster.leader()]
-    with ada.send("wait") as running, ThreadPoolExecutor(5) as pool:
+    with ada.send("wait") as running, ThreadPoolExecutor(7) as pool:
         ada.await_calls(1)
         for process in followers:
             process.send_signal(signal.SIGSTOP)
         try:
             refused = [pool.submit(ada.ask, "plain", "messages", status=503, **AGENT) for _ in range(5)]
+            passed = [pool.submit(caller.ask, stream=True) for caller in on_each(workers, service)]
             models.proceed.set()
             assert running.getresponse().status == 200
             assert all("the quota ledger is unavailable" in call.result() for call in refused)
+            assert all("three" in call.result() for call in passed)
         finally:
             cluster.execute("restart")
     # The circuit breaker closes with the first answer.
-    eventually(ada.ask)
-    assert_billed(ada, unreported)
+    for caller in (*on_each(workers, ada), service):
+        eventually(caller.ask)
+    assert_billed(workers, [service])
+    assert service.spent() == 3 * CHAT_COST
+    assert_billed(workers, [ada], unreported)
 
     # Bob races for his last dollar. He can spend it all, and overdraws it by less than one call.
     cluster.run("scope", "create", bob.scope, "--label", "tier=prepaid")
     cluster.run("credit", "add", bob.scope, "cost_usd", "1", "--name", "payment")
     models.reset()
     models.usage = {"completion_tokens": 15_000}
-    assert together(bob, 20, 7, max_tokens=None) == [200] * 7 + [429] * 13
-    assert_billed(bob)
+    assert together(on_each(workers, bob), 20, 7, max_tokens=None) == [200] * 7 + [429] * 13
+    assert_billed(workers, [bob])
     assert 1 < bob.spent() < Decimal("1.15")
 
+    users = [ada, bob, eve, service]
+    assert_billed(workers, users, unreported)
+    assert ada.admin.usage("llm", "cost_usd").used == sum(user.spent() for user in users)
+
     def nothing_is_held():
-        assert not gateway.admin.call(rpc.Query.ListHolds, v1.ListHoldsRequest(scope="llm")).holds
+        assert not ada.admin.call(rpc.Query.ListHolds, v1.ListHoldsRequest(scope="llm", include_waiters=True)).holds
 
     eventually(nothing_is_held)
