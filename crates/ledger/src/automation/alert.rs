@@ -177,7 +177,7 @@ pub struct ConditionKey {
 /// Kept only while something is firing, counted or due. It outlives its alert and its quota until it has resolved.
 #[derive(Debug, Clone, PartialEq, Eq, Default)]
 pub struct Condition {
-    /// At most one of each severity.
+    /// At most one of each severity for the limit, and for each cap.
     pub incidents: Vec<Arc<Notice>>,
     /// Of an alert on denials.
     pub denials: Option<DenialWindow>,

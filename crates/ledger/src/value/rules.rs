@@ -168,7 +168,7 @@ pub(crate) const STATED_DISCOUNTS: Since = Since(17);
 pub(crate) const UNKEYED_DENIALS: Since = Since(17);
 /// An export lists exceptions apart from their quotas. It decides no command.
 pub(crate) const EXPORTED_EXCEPTIONS: Since = Since(17);
-/// An alert on a budget gauges what was spent, in the fullest of its limit and its caps.
+/// An alert on a budget gauges what was spent, in its limit and in each of its caps.
 pub(crate) const SPEND_ALERTS: Since = Since(17);
 /// Under `each-within-parent`, a limit from a rule may exceed the limit above, which binds anyway.
 pub(crate) const UNNESTED_TIERS: Since = Since(17);

@@ -36,15 +36,20 @@ impl<'a> Gauge<'a> {
         self.state.gauged(self.key.scope, self.account, self.standing(time), time)
     }
 
-    /// The limit or cap that an incident is about, or else the fullest that has reached the threshold. An incident
-    /// stays with its cap, so that it ends with that window and another cap gets an incident of its own.
-    fn gauged(&self, severity: Severity, time: LogTime) -> Option<Gauged<'a>> {
+    fn incidents(&self, severity: Severity) -> impl Iterator<Item = &'a Notice> + use<'a> {
+        self.condition.incidents.iter().map(|fired| &**fired).filter(move |fired| fired.severity == severity)
+    }
+
+    /// The limit or cap that an incident is about, or else the fullest that has reached the threshold and has no
+    /// incident yet. Each gets its own, so that a spent cap on one model does not hide a spent month.
+    fn gauged(&self, severity: Severity, fired: Option<&Notice>, time: LogTime) -> Option<Gauged<'a>> {
         let percent = self.monitor.value.alert.threshold(severity)?;
-        match self.condition.incident(severity) {
+        match fired {
             Some(fired) => self.all_gauged(time).find(|gauged| gauged.is(fired.cap.as_ref())),
             None => self
                 .all_gauged(time)
                 .filter(|gauged| gauged.reaches(percent))
+                .filter(|gauged| !self.incidents(severity).any(|fired| gauged.is(fired.cap.as_ref())))
                 .reduce(|fullest, next| if next.compare(&fullest).is_gt() { next } else { fullest }),
         }
     }
@@ -59,16 +64,19 @@ impl<'a> Gauge<'a> {
         self.quota.ends(ClockKind::Grace).filter(|end| !self.quota.has_turned(*end))
     }
 
-    fn holds(&self, severity: Severity, is_firing: bool, time: LogTime) -> bool {
+    /// Whether the incident `fired` goes on, or else whether a new one begins.
+    fn holds(&self, severity: Severity, fired: Option<&Notice>, time: LogTime) -> bool {
+        let is_firing = fired.is_some();
         let Monitor { alert, silenced_until } = &self.monitor.value;
         match alert.kind {
             _ if !is_firing && time < *silenced_until => false,
             AlertKind::Utilization | AlertKind::Budget => alert.threshold(severity).is_some_and(|percent| {
                 let slack = alert.hysteresis_percent.filter(|_| is_firing && !planted(Bug::NoHysteresis));
                 let percent = percent.saturating_sub(slack.unwrap_or_default());
-                self.gauged(severity, time).is_some_and(|gauged| gauged.reaches(percent))
+                self.gauged(severity, fired, time).is_some_and(|gauged| gauged.reaches(percent))
             }),
             _ if alert.severity != Some(severity) => false,
+            _ if !is_firing && self.condition.incident(severity).is_some() => false,
             AlertKind::Grace => {
                 !self.quota.has_turned(time)
                     && self.grace_end().is_some_and(|end| time >= end.saturating_sub(alert.within_ms))
@@ -106,12 +114,17 @@ impl<'a> Gauge<'a> {
             .filter(|window| time < window.last.saturating_add(self.monitor.value.alert.within_ms))
     }
 
-    /// The next crossing: resolves from the highest severity down, then firings from the lowest up.
-    fn flip(&self, time: LogTime) -> Option<Severity> {
-        let is_firing = |severity| self.condition.incident(severity).is_some();
-        let resolves = Severity::ALL.into_iter().rfind(|it| is_firing(*it) && !self.holds(*it, true, time));
-        resolves
-            .or_else(|| Severity::ALL.into_iter().find(|it| !is_firing(*it) && self.holds(*it, false, time)))
+    /// The next crossing: resolves from the highest severity down, then firings from the lowest up. A resolve comes with
+    /// its incident.
+    fn flip(&self, time: LogTime) -> Option<(Severity, Option<&'a Notice>)> {
+        let mut firing = Severity::ALL.into_iter().rev().flat_map(|severity| self.incidents(severity));
+        if let Some(fired) = firing.find(|fired| !self.holds(fired.severity, Some(fired), time)) {
+            return Some((fired.severity, Some(fired)));
+        }
+        Severity::ALL
+            .into_iter()
+            .find(|severity| self.holds(*severity, None, time))
+            .map(|severity| (severity, None))
     }
 
     pub(crate) fn next_flip(&self, now: LogTime) -> Option<LogTime> {
@@ -187,9 +200,15 @@ impl<'a> Gauge<'a> {
         }
     }
 
-    fn event(&self, severity: Severity, detail: &str, now: LogTime) -> AutomationEvent {
-        let (scope, fired) = (self.state.scope(self.key.scope), self.condition.incident(severity));
-        let gauged = self.gauged(severity, now).unwrap_or_else(|| Gauged::taken(self.standing(now)));
+    fn event(
+        &self,
+        severity: Severity,
+        fired: Option<&Notice>,
+        detail: &str,
+        now: LogTime,
+    ) -> AutomationEvent {
+        let scope = self.state.scope(self.key.scope);
+        let gauged = self.gauged(severity, fired, now).unwrap_or_else(|| Gauged::taken(self.standing(now)));
         let occasion = Occasion {
             monitor: self.monitor,
             scope,
@@ -220,9 +239,9 @@ impl State {
     /// The event of a condition that is due.
     pub(crate) fn crossing(&self, key: ConditionKey, now: LogTime) -> AutomationEvent {
         let event = match self.gauge(key) {
-            Some(gauge) => gauge.flip(now).map(|severity| {
-                gauge.event(severity, &gauge.detail(gauge.condition.incident(severity).is_some()), now)
-            }),
+            Some(gauge) => gauge
+                .flip(now)
+                .map(|(severity, fired)| gauge.event(severity, fired, &gauge.detail(fired.is_some()), now)),
             // With the old path and figures: the quota may be another tenant's by now.
             None => self.condition(key).incidents.last().map(|fired| {
                 let resource = fired.resource.as_ref().map_or("", |name| name.as_str());
@@ -238,12 +257,13 @@ impl State {
         let gauge = self.gauge(key)?;
         let Monitor { alert, silenced_until } = &gauge.monitor.value;
         let severity = alert.severity.filter(|_| alert.kind.is_reported())?;
-        let detail = match (gauge.condition.incident(severity), detail) {
+        let fired = gauge.condition.incident(severity);
+        let detail = match (fired, detail) {
             (Some(_), "") if alert.kind == AlertKind::Forecast => "it is no longer forecast to run out",
             (Some(_), "") => "its usage has no recent anomaly",
             (None, detail) if !detail.is_empty() && now >= *silenced_until => detail,
             _ => return None,
         };
-        Some(gauge.event(severity, detail, now))
+        Some(gauge.event(severity, fired, detail, now))
     }
 }
