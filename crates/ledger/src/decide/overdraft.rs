@@ -13,21 +13,25 @@ use std::sync::Arc;
 use quorate_base::reason;
 use rust_decimal::Decimal;
 
-use super::admission::charge::Admission;
+use super::admission::charge::{Admission, Change, Charge, Over, over_rate};
 use super::admission::{self, Admitted, Step};
 use super::lines::Found;
 use super::pool::queue::lacks_room;
 use super::reserve::NewHold;
 use super::{Context, reported};
 use crate::command::{Mode, Reserve, Settlement};
-use crate::event::OverrunReason;
+use crate::event::{OverrunReason, Touched};
 use crate::hold::{ByResource, Overdraft, QueuedOverdraft};
 use crate::outcome::Blocking;
+use crate::pool::Waiter;
 use crate::tree::Rule;
-use crate::{HoldId, LogTime, Rejection, ResourceKind, State, malformed, refusal};
+use crate::{Amount, HoldId, LogTime, Rejection, ResourceId, ResourceKind, State, malformed, refusal};
 
 /// A cap with a window up to this long acts like a rate: calls wait for it, and it lowers no output limit.
 const SHORT_WINDOW_MS: u64 = 60_000;
+
+/// The oldest distinct waiters of a tree for which later calls leave a rate's tokens.
+const MAX_EARLIER: usize = 256;
 
 /// `step` has the full amounts of `lines`.
 pub(super) fn admit(
@@ -39,6 +43,7 @@ pub(super) fn admit(
     check_capacities(cx.state, lines)?;
     let least: Vec<_> = lines.iter().map(|line| Found { amount: line.minimum, ..*line }).collect();
     let fitting = admit_lines(cx, step, &least, Admission { explains, ..Admission::new(cx.now, false) })?;
+    check_turn(cx, step, &least)?;
     let whole = admit_lines(cx, step, lines, Admission::new(cx.now, true))?;
 
     let home = lines[0].scope.id;
@@ -52,7 +57,7 @@ pub(super) fn admit(
     let is_covered = !overdrawn.any(|overrun| bounds_the_call(cx, &overrun.blocking));
     let overdraft = Overdraft {
         minimums: minimums.collect(),
-        covered: if is_covered { ByResource::new() } else { covered(cx, step, lines, &least) },
+        covered: if is_covered { ByResource::new() } else { covered(cx, step, lines, &least, &fitting) },
         pricing: reported::pricing(cx, step, lines),
     };
     // A worst case is rarely used, so only the minimums cause warnings.
@@ -68,6 +73,46 @@ fn admit_lines(
     admission::admit(cx, &mut NewHold::of(lines, false).in_place_of(cx.state, step), admission)
 }
 
+/// A stream of small calls would keep a bucket too low for a large one. So a call must also leave the largest minimum
+/// of the earlier waiters under each of its rates, if that is more than its own.
+fn check_turn(
+    cx @ Context { state, .. }: Context<'_>,
+    step: &Step<'_>,
+    least: &[Found<'_>],
+) -> Result<(), Rejection> {
+    let root = state.root_of(least[0].scope.id);
+    let earlier = || {
+        let waiters = state.pool.firsts(root).take(MAX_EARLIER);
+        waiters.take_while(|waiter| step.waiter.is_none_or(|own| waiter.id < own.id))
+    };
+    let awaited = least.iter().filter(|line| state.pool.has_waiters_for((root, line.resource)));
+    let places = awaited.flat_map(|line| state.path_up(line.scope.id).map(move |scope| (line, scope)));
+    let denied = places.filter_map(|(line, scope)| {
+        let quota = scope.quota(line.resource)?;
+        let (own, burst) = (line.amount.units(), quota.tokens_at(cx.now)?.burst.units());
+        let below = earlier().filter(|waiter| state.is_within(waiter.home(), scope.id));
+        let largest = below.filter_map(|waiter| minimum_of(state, waiter, line.resource)).max()?;
+        let needed = (largest > own).then(|| (own + largest).min(burst))?;
+        let charge = Charge::new(scope, line.resource, Change::of(0, needed), 0);
+        match over_rate(cx, &charge, quota, Admission::new(cx.now, false))? {
+            Over::Denied(blocking) => Some(blocking),
+            Over::Granted(_) => None,
+        }
+    });
+    let mut denied: Vec<_> = denied.collect();
+    denied.sort_by_key(|blocking| blocking.quota.scope.segments().count());
+    if denied.is_empty() { Ok(()) } else { Err(Rejection::Denied(denied)) }
+}
+
+/// In units; `None` unless the waiter is a call with a line of the resource.
+fn minimum_of(state: &State, waiter: &Waiter, resource: ResourceId) -> Option<i128> {
+    let minimums = &waiter.terms.overdraft.as_ref()?.minimums;
+    let amount = waiter.lines.iter().find(|line| line.resource == resource)?.held;
+    let minimum =
+        minimums.get(&state.resource(resource).name).and_then(|it| Amount::new(*it, amount.scale()).ok());
+    Some(minimum.unwrap_or(amount).units())
+}
+
 /// Capacities exist only once, so no call may overdraw one.
 fn check_capacities(state: &State, lines: &[Found<'_>]) -> Result<(), Rejection> {
     let ranged = lines.iter().filter(|line| line.minimum < line.amount);
@@ -80,20 +125,33 @@ fn check_capacities(state: &State, lines: &[Found<'_>]) -> Result<(), Rejection>
 }
 
 /// How much of each line would fit if no other call ran and the other lines used their minimums.
-fn covered(cx: Context<'_>, step: &Step<'_>, lines: &[Found<'_>], least: &[Found<'_>]) -> ByResource {
+fn covered(
+    cx: Context<'_>,
+    step: &Step<'_>,
+    lines: &[Found<'_>],
+    least: &[Found<'_>],
+    fitting: &Admitted,
+) -> ByResource {
     let ranged = lines.iter().enumerate().filter(|(_, line)| line.minimum < line.amount);
     let covered = ranged.filter_map(|(position, line)| {
         let mut tried = least.to_vec();
         tried[position] = *line;
         let quiet = Admission { explains: false, ..Admission::new(cx.now, false) };
         let Err(Rejection::Denied(blocking)) = admit_lines(cx, step, &tried, quiet) else { return None };
-        // The blocking budget may be the line's cost, so the line gets the same share.
+        // The blocking budget may be the line's cost, which grows in proportion from that of all minimums.
         let amounts = blocking.iter().filter(|it| bounds_the_call(cx, it)).filter_map(|it| {
             let available = it.requested.checked_sub(it.shortfall)?.checked_add(it.held)?;
-            line.amount.number().checked_div(it.requested)?.checked_mul(available)
+            let is_same =
+                |touched: &&Touched| (&touched.path, &touched.name) == (&it.quota.scope, &it.quota.resource);
+            let base =
+                fitting.touched.iter().find(is_same).map_or(Decimal::ZERO, |touched| touched.held_change);
+            let spare = available.checked_sub(base)?.max(Decimal::ZERO);
+            let range = line.amount.number().checked_sub(line.minimum.number())?;
+            let per_unit = range.checked_div(it.requested.checked_sub(base)?.abs())?;
+            per_unit.checked_mul(spare)?.checked_add(line.minimum.number())
         });
         let resource = cx.state.resource(line.resource);
-        let amount = amounts.min()?.trunc_with_scale(resource.decimals.into()).max(line.minimum.number());
+        let amount = amounts.min()?.trunc_with_scale(resource.decimals.into());
         Some((resource.name.clone(), amount.normalize()))
     });
     covered.collect()

@@ -201,7 +201,8 @@ async fn reserve_and_wait(
     mut message: v1::ReserveRequest,
 ) -> Result<v1::ReserveResponse, Failure> {
     let request_id = Some(context.settle_request_id().await?);
-    message.acknowledge_within_ms = Some(ACKNOWLEDGE_WITHIN_MS);
+    // An overdraft always has a time to live, and a missed grant would end the user's other waits too.
+    message.acknowledge_within_ms = (message.mode() != v1::Mode::Overdraft).then_some(ACKNOWLEDGE_WITHIN_MS);
     // Before the request is sent, so that no signal leaves a waiter behind.
     let mut signals =
         Signals::listen().map_err(|error| Failure::File(format!("listen for signals: {error}")))?;

@@ -4,14 +4,17 @@ use std::collections::BTreeSet;
 
 use super::Run;
 use crate::decide::pool::forecast::{self, Forecast};
-use crate::decide::pool::reclaim::{self, Victim};
-use crate::event::QueueChange;
+use crate::decide::pool::reclaim::{self, DECISION_STEPS, Victim};
+use crate::event::{QueueChange, WaitEnd};
 use crate::hold::JobTerms;
 use crate::pool::{Notice, NoticeCause, View, Waiter};
 use crate::{Body, HoldId, ScopeId};
 
 /// A tick comes a little late. That shortens a notice, and does not delay its booking.
 const TICK_SLACK_MS: u64 = 1000;
+
+/// The waiters that are examined after a missed grant. The next missed grant reaches further ones.
+const MAX_DISMISSED: usize = 4096;
 
 impl Run<'_> {
     fn due_notice(&self, id: HoldId) -> Option<Notice> {
@@ -34,6 +37,7 @@ impl Run<'_> {
     pub(super) fn end_job(&mut self, id: HoldId) {
         let JobTerms { run, acknowledge_by, .. } = self.state.job_terms(id);
         let Some(run) = run.filter(|_| acknowledge_by.is_none_or(|time| time > self.now)) else {
+            self.dismiss_calls_beside(id);
             return self.evict(id);
         };
         if run.notice_at.is_some() {
@@ -43,6 +47,31 @@ impl Run<'_> {
         if run.ends_at <= self.now {
             self.end_notice(id);
         }
+    }
+
+    /// A gateway that has missed a grant has probably died. Its other waiters would block their users one after another,
+    /// so they leave the queue now. The actor's live processes reserve again.
+    fn dismiss_calls_beside(&mut self, missed: HoldId) {
+        let state = &*self.state;
+        let Some(hold) = state.live_hold(missed).filter(|_| state.overdraft(missed).is_some()) else {
+            return;
+        };
+        // Anybody can claim an actor's name, so the grant of the hold's principal bounds the effect.
+        let grant = state.money.meterers().get(&missed).copied().flatten();
+        let top = grant.unwrap_or_else(|| state.root_of(hold.lines[0].scope));
+        let is_beside = |waiter: &&Waiter| {
+            waiter.terms.overdraft.is_some()
+                && waiter.terms.acknowledge_within_ms.is_some()
+                // The others time out in this entry.
+                && waiter.terms.deadline > self.now
+                && state.is_within(waiter.home(), top)
+                && *waiter.origin().actor == *hold.actor()
+        };
+        let most = MAX_DISMISSED.min(self.scheduler.budget / DECISION_STEPS);
+        let ids: Vec<_> =
+            state.waiters_from(0).take(most).filter(is_beside).map(|waiter| waiter.id).collect();
+        self.spend(most);
+        ids.into_iter().for_each(|id| self.change(id, QueueChange::Dequeued(WaitEnd::TimedOut)));
     }
 
     /// The victims of a window run until it opens.

@@ -316,7 +316,7 @@ impl Admission {
 }
 
 /// A charge over a ceiling or the warning line.
-pub(super) enum Over {
+pub(crate) enum Over {
     Denied(Blocking),
     Granted(Overrun),
 }
@@ -428,7 +428,7 @@ pub(super) fn over_cap(
 }
 
 /// Whether a charge lacks tokens.
-pub(super) fn over_rate(
+pub(crate) fn over_rate(
     cx: Context<'_>,
     charge: &Charge<'_>,
     quota: &Quota,

@@ -408,7 +408,7 @@ impl Draw<'_> {
     fn overdraft(&mut self) -> Option<command::Reserve> {
         let mut amounts = self.lines(ResourceKind::Budget);
         amounts.extend(self.maybe(30, Self::line));
-        let scope = amounts[0].scope.clone();
+        let scope = amounts.first()?.scope.clone();
         amounts.sort_by(|one, other| one.resource.cmp(&other.resource));
         amounts.dedup_by(|one, other| one.resource == other.resource);
         let lines = amounts.into_iter().map(|HoldAmount { resource, amount, .. }| {

@@ -146,7 +146,12 @@ impl Journal {
             Body::Queue(queue) if event.cause.request().is_none() => {
                 if let QueueChange::Preempted { until, cause: Some(NoticeCause::Booking), .. } = queue.change
                     && let Some(root) = state.path_up(queue.lines[0].scope).last()
-                    && self.ticks.get(&root.id).copied().flatten().is_some_and(|due| due + 1000 < event.time)
+                    && self
+                        .ticks
+                        .get(&root.id)
+                        .copied()
+                        .flatten()
+                        .is_some_and(|due| due.saturating_add(1000) < event.time)
                 {
                     self.delayed.insert(queue.hold, until);
                 }

@@ -93,7 +93,10 @@ fn check_label_caps(state: &State, event: &Event) {
                 && is_within(state, event, meter.current.window.start)
                 && state.scope(touched.scope).quota(touched.resource).unwrap().is_enforced()
             {
-                assert!(meter.reading(&granted).is_none_or(|it| it.room >= 0), "over {selector}: {event:#?}");
+                assert!(
+                    meter.reading(&granted).is_none_or(|it| it.room >= -above_minimum(event, touched)),
+                    "over {selector}: {event:#?}"
+                );
             }
         }
     }
@@ -135,6 +138,16 @@ fn check_wallet(state: &State, (scope, budget): Place, now: LogTime) {
     }
 }
 
+/// The units that a hold in the overdraft mode takes beyond its minimum. They need not fit.
+fn above_minimum(event: &Event, touched: &Touched) -> i128 {
+    let units = |mut number: rust_decimal::Decimal| {
+        number.rescale(touched.held.scale().into());
+        number.mantissa()
+    };
+    let minimum = event.details.overdraft.as_ref().and_then(|terms| terms.minimums.get(&touched.name));
+    minimum.map_or(0, |minimum| units(touched.held_change) - units(*minimum))
+}
+
 /// The accounts of a new hold or a spend that was not forced.
 fn unforced(event: &Event) -> &[Touched] {
     let overruns = match &event.body {
@@ -170,8 +183,8 @@ fn check_room(state: &State, event: &Event, touched: &Touched) {
     let Some(account) = state.account(touched.scope, touched.resource) else { return };
     let Some(quota) = account.quota.as_ref().filter(|quota| quota.is_enforced()) else { return };
     let standing = state.standing(touched.scope, account, event.time);
-    let needed =
-        touched.held.units() + standing.accruing.units() + touched.used.units() - account.used.units();
+    let held = touched.held.units() - above_minimum(event, touched);
+    let needed = held + standing.accruing.units() + touched.used.units() - account.used.units();
     for (cap, window) in quota.caps_at(event.time).filter(|it| is_within(state, event, it.1.window.start)) {
         assert!(window.used.units() + needed <= cap.amount.units(), "over {cap:?}: {event:#?}");
     }
