@@ -57,14 +57,15 @@ def test_the_spend_of_this_month_is_carried_over_from_litellm(closed: Callable[[
     node = closed("")
     node.run("apply", "-f", ROOT / "examples/llm-gateway/plan.yaml")
     spends = {"ada": 120.30000000000001, "bob": 400, "eve": 0.0, "ian": 1e-12, "ann@example.com": 1e-05}
-    users = [{"user_id": user, "spend": spend} for user, spend in spends.items()]
+    users = [{"user_id": user, "user_email": f"{user[:3]}@example.com", "spend": spend} for user, spend in spends.items()]
     (tmp_path / "users-1.json").write_text(json.dumps({"users": users}))
     for _ in range(2):
         run_guide("docs/integrations/litellm.md", node.env, tmp_path)
 
     quotas = [it for it in node.json("quota", "list", "llm")["quotas"] if it["resource"] == "cost_usd"]
     used = {it["scope"]: it["counters"]["used"] for it in quotas}
-    assert used == {"llm/ada": "120.3", "llm/ann@example.com": "0.00001", "llm/bob": "400"}
+    assert used == {"llm/ada": "120.3", "llm/ann@example.com": "0.00001", "llm/bob": "400", "llm/eve": "0", "llm/ian": "0"}
+    assert node.json("scope", "get", "llm/eve")["scope"]["labels"] == {"email": "eve@example.com"}
     node.run("reserve", "llm/ada:input_tokens=1", "--cost", "20", "--ttl", "1m")
     node.run("reserve", "llm/bob:input_tokens=1", "--cost", "0.01", "--ttl", "1m", code=3)
     node.run("invoice", "enable", "llm", "--each-child")

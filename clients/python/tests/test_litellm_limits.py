@@ -13,7 +13,7 @@ import pytest
 from litellm_proxy import eventually
 from litellm_user import User, full
 
-from quorate import Line, rpc, v1
+from quorate import Client, Line, rpc, v1
 
 pytestmark = full
 # Its worst case overdraws a dollar.
@@ -57,6 +57,28 @@ def test_a_limit_on_connections_lets_the_other_calls_wait(user: User) -> None:
     user.spent()
     usage = user.admin.usage(user.scope, "connections")
     assert (usage.used, usage.held, user.models.calls) == (0, 0, 8)
+
+
+def test_a_call_waits_on_after_the_waiters_of_a_dead_proxy_are_dropped(user: User) -> None:
+    user.limit("connections", "1")
+    line = v1.Line(scope=user.scope, resource="connections", amount="1")
+    dead = v1.ReserveRequest(mode=v1.MODE_OVERDRAFT, lines=[line], ttl_ms=3_600_000, wait_ms=3_600_000)
+    with ExitStack() as stack:
+        proxy = stack.enter_context(Client(user.cluster.urls, **user.cluster.options, actor="litellm"))
+        running = proxy.call(rpc.Ledger.Reserve, dead)
+        # The second waiter would block for an hour.
+        for within_ms in (1, 3_600_000):
+            dead.acknowledge_within_ms = within_ms
+            proxy.call(rpc.Ledger.Reserve, dead)
+        calls = start(stack, user, 1)
+        user.await_waiters(3)
+        proxy.release(running.hold_id)
+        assert finish(user, calls) == [200]
+
+
+def test_a_locked_user_is_told_so(user: User) -> None:
+    user.run("quota", "lock", user.scope, "cost_usd", "--reason", "audit")
+    assert user.ask(status=403) == "your quota is locked; ask its administrator"
 
 
 def test_a_failed_call_returns_its_connection(user: User) -> None:

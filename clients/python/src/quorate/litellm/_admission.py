@@ -7,7 +7,7 @@ from typing import Any
 
 from fastapi import HTTPException
 
-from .. import Denied, QuorateError, Rejected, rpc, v1
+from .. import Denied, QuorateError, Rejected, v1
 from .._amounts import encode_cost, milliseconds
 from ._attempt import Attempt
 from ._batch import estimate_batch
@@ -26,7 +26,8 @@ from ._spool import logger
 from ._tokens import get
 
 LEAST_COST = Decimal("1e-9")
-# A grant from the queue expires unless it is renewed within this time, so the waiters of a killed proxy block nobody.
+# A grant from the queue expires unless it is renewed within this time, and the ledger then drops the waiters of a
+# killed proxy.
 ACKNOWLEDGE_SECONDS, FIRST_RENEWAL_SECONDS = 15, 3
 # These read the provider's answer. By then it is too late to refuse the call, so admission loads them.
 ANSWER_HELPERS = {"agenerate_content": GEMINI, "anthropic_messages": MESSAGES}
@@ -53,7 +54,7 @@ class Admission:
             labels = deployment_labels(deployment[0] if deployment else deployment_id(call), model.label)
             log = call["litellm_logging_obj"]
             attempt = Attempt(request, log, call_type, estimate, labels | request.labels, deployment)
-            attempt.start(await self._hold_or_pass(attempt, call, wait - request.waited))
+            attempt.start(await self._hold_or_pass(attempt, call, wait))
         except HTTPException as error:
             raise Refusal(error) from None
         except (ValueError, TypeError) as error:
@@ -75,9 +76,13 @@ class Admission:
             least, worst = attempt.estimate.bounds()
         if worst.cost is None and attempt.call_type not in BY_TOKEN:
             raise Rejected(*UNPRICED)
-        reservation = _reservation(attempt, least, worst, settings.ttl, wait)
         try:
-            return await self._reserve(attempt, call, reservation)
+            # A wait without a grant is followed by another reservation, which waits on or gets the reason for a denial.
+            while True:
+                left = round(wait - attempt.request.waited)
+                reservation = _reservation(attempt, least, worst, settings.ttl, left)
+                if hold := await self._reserve(attempt, call, reservation):
+                    return hold
         except QuorateError as error:
             if attempt.deployment or not (error.is_outage and settings.fails_open(scope)):
                 raise
@@ -86,8 +91,8 @@ class Admission:
         key, now_ms = f"litellm-{uuid.uuid4().hex}", int(time.time() * 1000)
         return Pass(key, scope, worst.cost is not None, attempt.labels, reservation.job, now_ms)
 
-    async def _reserve(self, attempt: Attempt, call: dict[str, Any], reservation: v1.ReserveRequest) -> Hold:
-        """The hold is renewed until the meter settles it."""
+    async def _reserve(self, attempt: Attempt, call: dict[str, Any], reservation: v1.ReserveRequest) -> Hold | None:
+        """The hold is renewed until the meter settles it. None if the ledger has ended its wait without a grant."""
         request, ttl = attempt.request, self._settings.ttl
         answer = await self._client._reserve_or_release(reservation)
         terms, held_cost, warnings = answer.overdraft, answer.held_cost, list(answer.warnings)
@@ -98,8 +103,10 @@ class Admission:
             except BaseException:
                 self._client._resolver.abandon(answer.hold_id, reservation)
                 raise
+            if held.state == v1.HOLD_STATE_EXPIRED:
+                return None
             if held.state != v1.HOLD_STATE_HELD:
-                raise await self._denial(reservation)
+                raise Rejected(f"hold {answer.hold_id} was ended by another call", "HOLD_CLOSED")
             terms, held_cost = held.overdraft, next((it.held for it in held.lines if it.resource == "cost_usd"), "")
         has_cost = terms.pricing == v1.PRICING_REPORTED_COST
         if not (has_cost or (attempt.call_type in BY_TOKEN and terms.pricing == v1.PRICING_LIST_PRICES)):
@@ -119,13 +126,6 @@ class Admission:
             self._meter.keep_alive(answer.hold_id, ttl, FIRST_RENEWAL_SECONDS if has_waited else ttl)
         return Hold(answer.hold_id, request.scope, has_cost)
 
-    async def _denial(self, reservation: v1.ReserveRequest) -> Denied:
-        """Why a wait has ended without a grant. A dry run raises a denial with the windows and times of its limits."""
-        reservation.ClearField("wait_ms")
-        reservation.ClearField("acknowledge_within_ms")
-        await self._client.call(rpc.Ledger.Check, reservation)
-        return Denied("the wait has ended", "WAIT_EXPIRED")
-
 
 def _reservation(attempt: Attempt, least: Use, worst: Use, ttl: float, wait: float) -> v1.ReserveRequest:
     minimums, maximums = amounts(least.tokens), amounts(worst.tokens)
@@ -141,7 +141,7 @@ def _reservation(attempt: Attempt, least: Use, worst: Use, ttl: float, wait: flo
     request.ttl_ms, request.cost = milliseconds(JOB_SECONDS if attempt.deployment else ttl), encode_cost(worst.cost)
     if worst.cost:
         request.minimum_cost = encode_cost(min(least.cost or LEAST_COST, worst.cost))
-    if wait >= 0.001:
+    if wait > 0:
         request.wait_ms = milliseconds(wait)
         if not attempt.deployment:
             request.acknowledge_within_ms = milliseconds(ACKNOWLEDGE_SECONDS)

@@ -58,8 +58,10 @@ class Estimate:
             return None
         most_output = Decimal(self.output * self._choices)
         outputs = [covered.get("output_tokens", most_output), covered.get("tokens", Decimal("inf")) - self.known]
-        if "cost_usd" in covered and (cost := self._use(self._least(self.output), is_worst=False).cost):
-            outputs.append(most_output * covered["cost_usd"] / cost)
+        if "cost_usd" in covered:
+            base, full = (self._use(self._least(output), is_worst=False).cost or 0 for output in (0, self.output))
+            if full > base:
+                outputs.append(most_output * (covered["cost_usd"] - base) / (full - base))
         limit = max(int(min(outputs) / self._choices), LEAST_OUTPUT + self._thinking_budget())
         window, most = self.model.max_input, self.model.max_output or 0
         # A provider rejects a limit that overflows the context window, which then bounds the answer by itself.

@@ -58,6 +58,8 @@ def answer_to(error: QuorateError, model: str, scope: str) -> HTTPException:
     if error.reason == "TOO_MANY_WAITERS":
         logger.warning("a call could not wait: %s", error)
         return _too_many_requests([], scope)
+    if error.reason == "LOCKED":
+        return HTTPException(403, "your quota is locked; ask its administrator")
     if error.reason == "PRICE_REQUIRED":
         return HTTPException(403, f"the model {model} has no price")
     logger.warning("a call to %s was not admitted: %s", model, error)
