@@ -71,7 +71,7 @@ chat ada 18 "large small"
 
 tell "Bob is prepaid. He empties his wallet, and gets 429."
 show admin scope create llm/bob --label tier=prepaid
-show billing credit add llm/bob cost_usd 0.61 --name payment-1
+show billing credit add llm/bob cost_usd 0.60 --name payment-1
 chat bob 3 "large 429"
 
 tell "He tops up, and goes on."

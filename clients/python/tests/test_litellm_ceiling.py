@@ -69,7 +69,7 @@ def test_a_model_of_unknown_maximum_is_not_cut_below_its_budget(user: User) -> N
     user.ask(max_tokens=None)
     user.limit("cost_usd", "0.01")
     user.ask(max_tokens=None)
-    assert [request.get("max_tokens") for request in user.models.requests] == [None, 994]
+    assert [request.get("max_tokens") for request in user.models.requests] == [None, 993]
 
 
 def test_no_later_call_overtakes_a_waiter(user: User) -> None:

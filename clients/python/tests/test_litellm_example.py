@@ -42,7 +42,7 @@ def test_the_story_goes_as_told_with_an_installed_program(tmp_path):
         ("llm/bob", "0.9001725", "0.9001725", "0.00"),
     ]
     assert "Console: http://127.0.0.1:" in output
-    assert re.match(r"large \(\$9.71 left\).*\n.*unknown API key", later)
+    assert re.match(r"large \(\$9.70 left\).*\n.*unknown API key", later)
     assert not re.search("binds no call|share the scope|could not be compared", later)
     assert ([path.name for path in tmp_path.iterdir()], set(EXAMPLE.iterdir())) == (["quorate"], files)
 

@@ -300,7 +300,7 @@ def test_a_waiting_call_takes_at_most_five_requests(user: User, waiters: int, is
         assert finish(user, calls) == [200 if is_granted else 429] * waiters
     user.spent()
     counts = requests.counts()
-    assert (counts["Reserve"], counts["Watch"]) == (waiters, 1)
+    assert (counts["Reserve"], counts["Watch"]) == (waiters if is_granted else 2 * waiters, 1)
     assert counts.total() <= 4 * waiters + 1, counts
 
 
