@@ -16,6 +16,8 @@ rules:
     verbs: [delete]
   # Clears the start time of a Job before it resumes.
   - {apiGroups: [batch], resources: [jobs/status], verbs: [patch]}
+  # Marks the deleted pod of a lost node as failed, so that its Job replaces it.
+  - {apiGroups: [""], resources: [pods/status], verbs: [patch]}
   - apiGroups: [resource.k8s.io]
     resources: [resourceclaims, resourceclaimtemplates]
     verbs: [get]

@@ -1,4 +1,4 @@
-# Suspends the Jobs that opt in to the queue. Fill it in as webhook.yaml. See docs/integrations/kubernetes-jobs.md.
+# Suspends the Jobs that queue. Fill in each webhook as in webhook.yaml. See docs/integrations/kubernetes-jobs.md.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
@@ -29,5 +29,32 @@ webhooks:
       - apiGroups: [batch]
         apiVersions: [v1]
         operations: [CREATE, UPDATE]
+        resources: [jobs]
+        scope: Namespaced
+  # Labels the new Jobs of a queued namespace, and takes the queue's marks off a copy of a queued Job.
+  - name: new-job.queue.quorate.io
+    admissionReviewVersions: [v1]
+    sideEffects: None
+    failurePolicy: Fail
+    timeoutSeconds: 10
+    clientConfig:
+      service:
+        namespace: quorate
+        name: quorate-kube
+        port: 8443
+        path: /mutate
+      caBundle: ""
+    namespaceSelector:
+      matchExpressions:
+        - key: kubernetes.io/metadata.name
+          operator: NotIn
+          values: [kube-system, quorate]
+    objectSelector:
+      matchExpressions:
+        - {key: quorate.io/queue, operator: DoesNotExist}
+    rules:
+      - apiGroups: [batch]
+        apiVersions: [v1]
+        operations: [CREATE]
         resources: [jobs]
         scope: Namespaced

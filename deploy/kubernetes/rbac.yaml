@@ -22,14 +22,13 @@ rules:
   - apiGroups: [apps]
     resources: [deployments, replicasets, statefulsets]
     verbs: [get]
-  # A pod that selects no GPU type counts under that of its node, and is given a type that has a usable node.
+  # For the GPU type of a pod that selects none, and for --follow-nodes.
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [get, list]
-  # Preemptible pods get the class quorate-preemptible, if it exists.
+    verbs: [get, list, watch]
+  # A queued Job has the priority of its class. Preemptible pods get the class quorate-preemptible, if it exists.
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses]
-    resourceNames: [quorate-preemptible]
     verbs: [get]
 ---
 apiVersion: rbac.authorization.k8s.io/v1

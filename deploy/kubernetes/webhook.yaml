@@ -31,7 +31,7 @@ webhooks:
         operations: [CREATE, UPDATE]
         resources: [pods, pods/resize, persistentvolumeclaims, services]
         scope: Namespaced
-  # Only warns the author of a workload of devices that no quota counts. Fill it in as the first, with its own path.
+  # Tells the author of a workload what its pods would meet. Fill it in as the first, with its own path.
   - name: owner.quota.quorate.io
     admissionReviewVersions: [v1]
     sideEffects: None

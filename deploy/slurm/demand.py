@@ -17,6 +17,8 @@ from squeue import GRES_FIELDS, PLACEMENT, Job
 Gang = list[Job]
 
 MAX_ALTERNATIVES = 8
+# A GRES under which a site offers GPUs or their partitions beside `gpu`, such as amdgpu or mig.
+OTHER_GPU = re.compile(r"gpu|^mig", re.IGNORECASE)
 STANDARD = {"node": "instances", "cpu": "vcpus", "gpu": "concurrent_gpus", "mem": "memory_gb"}
 GPU_TYPES = dict(pair.split("=") for pair in os.environ["GPU_TYPES"].split())
 GRES = dict(pair.split("=") for pair in os.environ["GRES"].split())
@@ -56,9 +58,10 @@ def requested_gres(gang: Gang) -> str:
 
 def estimated(job: Job) -> Size:
     for name, _, _ in read_gres(requested_gres([job])):
-        if name in SHARES and name not in (*GRES, *IGNORE_GRES) and (GPU_TYPES or "gpu" in RESOURCES):
-            remedy = f"In slurm.env, put {name}=RESOURCE in GRES, or {name} in IGNORE_GRES"
-            raise Unsizable(f"shards and MPS are not whole GPUs. {remedy}")
+        is_gpu = name in SHARES or (name != "gpu" and OTHER_GPU.search(name))
+        if is_gpu and name not in (*GRES, *IGNORE_GRES) and (GPU_TYPES or "gpu" in RESOURCES):
+            problem = "shards and MPS are not whole GPUs" if name in SHARES else f"{name} would escape the GPU quota"
+            raise Unsizable(f"{problem}. In slurm.env, put {name}=RESOURCE in GRES, or {name} in IGNORE_GRES")
     return Estimate(job).size() | refused(job)
 
 

@@ -55,7 +55,9 @@ def start_control_plane(directory: Path) -> Iterator[ControlPlane]:
         controllers = ",".join(f"{name}-controller" for name in CONTROLLERS)
         # No event makes the quota controller recount a pod that outlives its grace.
         recount = "--resource-quota-sync-period=1s"
-        plane.start_component("kube-controller-manager", f"--controllers={controllers}", recount)
+        # As in a real cluster, each controller has its own account, which the webhook tells from users.
+        accounts = "--use-service-account-credentials"
+        plane.start_component("kube-controller-manager", f"--controllers={controllers}", recount, accounts)
         plane.start_component("kube-scheduler")
         plane.kubelet = stack.enter_context(start_kubelet(plane))
         plane.await_components()

@@ -37,7 +37,9 @@ def becomes(read: Callable[[], object], expected: object) -> None:
 
 
 def pod_spec(gpus: int) -> Object:
-    container = {"name": "main", "image": "none", "resources": {"limits": {"nvidia.com/gpu": str(gpus)}}}
+    """It states a CPU request, which a quota on CPUs demands."""
+    resources = {"limits": {"nvidia.com/gpu": str(gpus)}, "requests": {"cpu": "0"}}
+    container = {"name": "main", "image": "none", "resources": resources}
     return {"restartPolicy": "Never", "containers": [container]}
 
 

@@ -103,15 +103,18 @@ def test_wider_permissions_are_opt_in_and_match_the_plain_manifests(tmp_path: Pa
     assert powers(render(tmp_path, None)) == plain("rbac", "webhook")
     with_types = plain("rbac", "webhook", "gpu-types-webhook", "pods-rbac", "pods-webhook")
     assert powers(render(tmp_path, "pod-queue")) == with_types
+    lab = render(tmp_path, None, "--set=webhook.submitters=true,webhook.followNodes=lab")
+    assert "--follow-nodes=lab" in lab["Deployment/quorate-kube"]["spec"]["template"]["spec"]["containers"][0]["args"]
+    assert powers(lab) == plain("rbac", "webhook", "submitters-webhook")
     expected = plain("rbac", "webhook", "jobs-rbac", "jobs-webhook")
     kinds = [{"apiGroups": [""], "resources": ["secrets"]}, {"apiGroups": ["batch"], "resources": ["jobs"]}]
     expected["ClusterRole"][4:4] = [kind | {"verbs": ["get", "list", "watch"]} for kind in kinds]
     creation = {"apiVersions": ["*"], "operations": ["CREATE"], "scope": "Namespaced"}
     expected["ValidatingWebhookConfiguration"][0]["rules"] += [kind | creation for kind in kinds]
-    objects = render(tmp_path, "permissions", "--set=webhook.missingRequests=refuse")
+    objects = render(tmp_path, "permissions", "--set=webhook.missingRequests=warn")
     assert powers(objects) == expected
     flags = objects["Deployment/quorate-kube"]["spec"]["template"]["spec"]["containers"][0]["args"]
-    assert flags[-4:] == ["--count=secrets", "--count=jobs.batch", "--missing-requests=refuse", "--queue-jobs=quorate"]
+    assert flags[-4:] == ["--count=secrets", "--count=jobs.batch", "--missing-requests=warn", "--queue-jobs=quorate"]
 
 
 def test_gpu_types_extend_the_configuration_and_restart_the_webhook(tmp_path: Path) -> None:

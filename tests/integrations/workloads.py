@@ -1,4 +1,4 @@
-"""Workloads for the teams of examples/gpu-pool/plan.yaml: what each wants, and its manifest."""
+"""Workloads for the teams of three_teams.yaml: what each wants, and its manifest."""
 
 from dataclasses import dataclass
 

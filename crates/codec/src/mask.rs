@@ -76,7 +76,14 @@ pub(super) fn decode_patch(
         let problem = format!("has {}; at most {MAX_CAP_CHANGES} are allowed", message.cap_changes.len());
         return Err(Malformed::new("policy.cap_changes", problem));
     }
-    let fields = decode(what, paths, &mut message)?.unwrap_or_default();
+    let mut fields = decode(what, paths, &mut message)?.unwrap_or_default();
+    if PolicyField::whole_mask().all(|(field, _)| fields.contains(&field)) {
+        let given = given(&message);
+        let newer = PolicyField::NEWER.into_iter().filter(|(_, name)| given.iter().any(|path| path == name));
+        fields.extend(newer.map(|(field, _)| field));
+        fields.sort_unstable();
+        fields.dedup();
+    }
     let message = only(&fields, message);
     let values = if fields.contains(&PolicyField::Limit) {
         policy::decode_new("policy", Some(&message))?
@@ -152,6 +159,8 @@ pub(super) fn only(fields: &[PolicyField], said: v1::Policy) -> v1::Policy {
             PolicyField::Notice => policy.notice_ms = said.notice_ms,
             PolicyField::MaxRun => policy.max_run_ms = said.max_run_ms,
             PolicyField::HalfLife => policy.half_life_ms = said.half_life_ms,
+            PolicyField::MinRun => policy.min_run_ms = said.min_run_ms,
+            PolicyField::SharedPriority => policy.shared_priority = said.shared_priority,
             PolicyField::AutoApprove => policy.auto_approve.clone_from(&said.auto_approve),
             PolicyField::Autoscale => policy.autoscale.clone_from(&said.autoscale),
             // In `cap_changes` after `encode`, and in its list after `decode`.

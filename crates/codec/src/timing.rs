@@ -106,6 +106,8 @@ pub(super) fn decode_pacing(field: &str, message: &v1::Policy) -> Result<Pacing<
             notice_ms: message.notice_ms,
             max_run_ms: message.max_run_ms,
             half_life_ms: message.half_life_ms,
+            min_run_ms: message.min_run_ms,
+            shared_priority: message.shared_priority,
         },
     })
 }
@@ -143,6 +145,8 @@ pub(super) fn encode(NewPolicy { timing, pacing, .. }: &NewPolicy) -> v1::Policy
         notice_ms: pacing.sharing.notice_ms,
         max_run_ms: pacing.sharing.max_run_ms,
         half_life_ms: pacing.sharing.half_life_ms,
+        min_run_ms: pacing.sharing.min_run_ms,
+        shared_priority: pacing.sharing.shared_priority,
         auto_approve: pacing.auto_approve.map(|it| {
             Box::new(v1::AutoApprove { up_to: number::write(it.up_to), for_ms: it.for_ms.unwrap_or(0) })
         }),

@@ -12,7 +12,7 @@
 //! | `admission` | the webhooks: whether an object may be created or grow |
 //! | `controller` | commits, shrinks, releases and repairs the holds of stored objects |
 //! | `queue` | Jobs and pods that wait for their room in the ledger's queue |
-//! | `accounting` | how much an object takes, its GPU type, and the room that is kept for replacements |
+//! | `accounting` | how much an object takes, its GPU type, and the room that is kept for replacements and for missing nodes |
 //! | `ledger` | calls to the ledger |
 //! | `api` | access to the API server, and the cache of watched objects |
 //! | `model` | objects, their usage and their workloads, as plain data |

@@ -55,6 +55,16 @@ mod tests {
     }
 
     #[test]
+    fn a_field_that_only_a_mask_names_is_noticed() {
+        let clear = |path: &str| {
+            let update_mask = Some(crate::FieldMask { paths: vec![path.to_owned()] });
+            Command::SetQuota(v1::SetQuotaRequest { update_mask, ..Default::default() }.into())
+        };
+        assert_eq!(newest(clear("rate")), Some((17, "Policy.rate")));
+        assert_eq!(newest(clear("soft")), None);
+    }
+
+    #[test]
     fn a_plain_field_is_noticed_unless_it_has_its_default() {
         let apply = |force| v1::ApplyTemplateRequest { key: "k".into(), force, ..Default::default() };
         assert_eq!(newest(Command::ApplyTemplate(apply(true))), Some((17, "ApplyTemplateRequest.force")));

@@ -149,14 +149,18 @@ webhook:
   reconcileEvery: 5m
   # More kinds to count, as RESOURCE[.GROUP]. The webhook may then read them in every namespace, even `secrets`.
   count: []
-  # warn or refuse, for a pod that does not request a limited resource.
-  missingRequests: warn
+  # refuse or warn, for a pod that does not request a limited resource.
+  missingRequests: refuse
+  # Lets a namespace's scope end in {user}, by writing the submitter on each pod and pod template.
+  submitters: false
+  # The scope of a pool that is to grant no more GPUs than the usable nodes have. Leave it empty with an autoscaler.
+  followNodes: ""
   # Lets Jobs wait in the ledger's queue, and the webhook patch Jobs and delete pods. See
   # docs/integrations/kubernetes-jobs.md.
   queueJobs: false
   # Lets pods wait in that queue, and the webhook patch and delete pods and suspend their owners.
   queuePods: false
-  # How long a queued Job or group has to become ready: 30m if empty, and no limit for 0s.
+  # How long a queued Job or group may lack ready pods: 30m if empty, and no limit for 0s.
   readyTimeout: ""
   # The node labels of each GPU type, such as {h100_gpus: {nvidia.com/gpu.product: NVIDIA-H100}}. Appended to `config`.
   gpuTypes: {}

@@ -203,7 +203,7 @@ pub(crate) mod tests {
         let every = "--soft 1 --grace 1h --burst 3 --max-burst 1h --overcommit 2 --enforcement off \
                      --on-reduce drain --default-ttl 1m --max-ttl 1h --allow-transfer --period none \
                      --rate none --count-denials --cap 1/day,a=b --cap none --rate-refund --guarantee none --weight 2 --notice 0s \
-                     --max-run 1h --half-life none --auto-approve 9";
+                     --max-run 1h --min-run 1m --shared-priority --half-life none --auto-approve 9";
         let (_, mut fields) = said(&every.split_whitespace().collect::<Vec<_>>().join(" "));
         fields.insert(0, "limit".to_owned());
         let descriptor = crate::render::output::descriptor::<v1::Policy>().expect("described");

@@ -1,6 +1,7 @@
 //! The options of a policy that share a pool.
 
 use clap::Args;
+use clap::builder::BoolishValueParser;
 use quorate_client::v1;
 
 use super::values;
@@ -26,6 +27,13 @@ pub(crate) struct SharingArgs {
     /// The longest and the default run time of new holds of a capacity, here and below; or 'none'
     #[arg(long, value_name = "DURATION", value_parser = values::span_or_none)]
     max_run: Option<u64>,
+    /// On a pool: how long a preemptible hold runs at least, counted from its grant; or 'none'
+    #[arg(long, value_name = "DURATION", value_parser = values::span_or_none)]
+    min_run: Option<u64>,
+    /// Let priority count across all scopes below this one, such as the users of a team
+    #[arg(long, value_name = "BOOL", num_args = 0..=1, require_equals = true)]
+    #[arg(default_missing_value = "true", value_parser = BoolishValueParser::new())]
+    shared_priority: Option<bool>,
     /// How fast the fair share below forgets borrowing; 'none' inherits it [default: inherited, or 1d]
     #[arg(long, value_name = "DURATION", value_parser = values::span_or_none)]
     half_life: Option<u64>,
@@ -41,6 +49,8 @@ impl SharingArgs {
             ("weight", self.weight.is_some()),
             ("notice_ms", self.notice.is_some()),
             ("max_run_ms", self.max_run.is_some()),
+            ("min_run_ms", self.min_run.is_some()),
+            ("shared_priority", self.shared_priority.is_some()),
             ("half_life_ms", self.half_life.is_some()),
         ];
         fields.extend(given.iter().filter(|(_, is_given)| *is_given).map(|(name, _)| (*name).to_owned()));
@@ -51,6 +61,8 @@ impl SharingArgs {
             notice_ms: self.notice.flatten(),
             max_run_ms: self.max_run.filter(|ms| *ms > 0),
             half_life_ms: self.half_life.filter(|ms| *ms > 0),
+            min_run_ms: self.min_run.filter(|ms| *ms > 0),
+            shared_priority: self.shared_priority.unwrap_or_default(),
             ..policy
         }
     }

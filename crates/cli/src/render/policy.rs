@@ -58,7 +58,7 @@ pub(crate) fn policy_text(policy: &v1::Policy) -> String {
 /// A change that was scheduled: of the whole policy, or of what a mask names.
 pub(crate) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::FieldMask>) -> String {
     let is_whole = |paths: &[String]| {
-        paths.is_empty() || PolicyField::named().all(|(_, name)| paths.iter().any(|path| path == name))
+        paths.is_empty() || PolicyField::whole_mask().all(|(_, name)| paths.iter().any(|path| path == name))
     };
     let Some(mask) = mask.filter(|mask| !is_whole(&mask.paths)) else {
         return format!("change to {}", policy_text(policy));
@@ -94,6 +94,8 @@ pub(crate) fn change_text(policy: &v1::Policy, mask: Option<&quorate_proto::Fiel
             "notice_ms" => policy.notice_ms.map(span_text),
             "max_run_ms" => policy.max_run_ms.map(span_text),
             "half_life_ms" => policy.half_life_ms.map(span_text),
+            "min_run_ms" => policy.min_run_ms.map(span_text),
+            "shared_priority" => Some(policy.shared_priority.to_string()),
             "autoscale" => autoscale_text(policy),
             "auto_approve" => auto_approve_text(policy),
             "carry_overage" => Some(policy.carry_overage.to_string()),
@@ -166,6 +168,8 @@ pub(crate) fn sharing_terms(policy: &v1::Policy) -> impl Iterator<Item = (&'stat
         ("weight", policy.weight.clone()),
         ("notice", policy.notice_ms.map(span_text).unwrap_or_default()),
         ("max-run", policy.max_run_ms.map(span_text).unwrap_or_default()),
+        ("min-run", policy.min_run_ms.map(span_text).unwrap_or_default()),
+        ("shared-priority", if policy.shared_priority { "true".to_owned() } else { String::new() }),
         ("half-life", policy.half_life_ms.map(span_text).unwrap_or_default()),
     ];
     terms.into_iter().filter(|(_, value)| !value.is_empty())

@@ -177,6 +177,30 @@ impl Lease {
         }
     }
 
+    /// Renews at once. Call it between [`Lease::prefer_ttl`] and the start of the work, so that the longer time to live
+    /// covers even an outage in the first moment. It waits out an outage for as long as the hold may live.
+    ///
+    /// # Errors
+    ///
+    /// That of the last try, if the hold is closed or may have expired. A denied renewal is left to [`Lease::next`].
+    pub async fn renew_now(&mut self) -> Result<(), ClientError> {
+        loop {
+            let Err(error) = Box::pin(self.renew()).await else { return Ok(()) };
+            let is_outage = matches!(error, ClientError::Unavailable { .. } | ClientError::Unknown { .. });
+            let is_closed = matches!(error.reason(), Some(Reason::HoldClosed(_) | Reason::UnknownHold(_)));
+            if is_closed || is_outage && Instant::now() >= self.expiry.kill_at {
+                return Err(error);
+            }
+            let tried_ms = self.ttl_ms;
+            self.note_failure(error);
+            if is_outage {
+                sleep_until(self.renew_at).await;
+            } else if self.ttl_ms == tried_ms {
+                return Ok(());
+            }
+        }
+    }
+
     /// The id of the hold.
     pub fn hold_id(&self) -> u64 {
         self.hold_id

@@ -39,6 +39,8 @@ fn pacing<A>(of: fn(&str) -> A) -> Pacing<A> {
         notice_ms: Some(0),
         max_run_ms: Some(1),
         half_life_ms: Some(2),
+        min_run_ms: Some(3),
+        shared_priority: true,
     };
     Pacing { sharing, ..Pacing::default() }
 }
@@ -106,6 +108,8 @@ pub(super) fn commands() -> Vec<Command> {
         PolicyField::Notice,
         PolicyField::MaxRun,
         PolicyField::HalfLife,
+        PolicyField::MinRun,
+        PolicyField::SharedPriority,
     ];
     let extend = Action::ExtendBooking(ExtendBooking::new(7, 9).expect("an extension"));
     let flagged = [

@@ -2,6 +2,7 @@
 //! and which room is kept for its replacement. Admission, the controller and the queue share them.
 
 pub(crate) mod claims;
+pub(crate) mod nodes;
 pub(crate) mod shortfall;
 pub(crate) mod sizer;
 pub(crate) mod standby;

@@ -25,7 +25,7 @@ fn misplaced(Metadata { labels, annotations, .. }: &Metadata) -> Vec<String> {
             (_, "priority" | "preemptible" | "booking" | "gpu-types" | "queue" | "group" | "group-size") => {
                 return None;
             }
-            (_, "gang" | "job-uid" | "job-name" | "status" | "suspended") => return None,
+            (_, "gang" | "job-uid" | "job-name" | "status" | "submitter" | "suspended") => return None,
             _ => "the name is unknown",
         };
         Some(format!("the {place} {name} is ignored: {problem}"))
@@ -34,11 +34,10 @@ fn misplaced(Metadata { labels, annotations, .. }: &Metadata) -> Vec<String> {
 }
 
 /// The labels and annotations that have no effect on a workload of any kind, or in its templates.
-pub(super) fn owner_warnings(queues_jobs: bool, owner: &Value) -> Vec<String> {
+pub(super) fn owner_warnings(is_queued_job: bool, owner: &Value) -> Vec<String> {
     let metadata = |object: &Value| Metadata::deserialize(&object["metadata"]).unwrap_or_default();
     let mut found: Vec<_> = nested(owner).flat_map(|value| misplaced(&metadata(value))).collect();
     let (Metadata { labels, annotations, .. }, spec) = (metadata(owner), owner["spec"].to_string());
-    let is_queued_job = owner["kind"] == "Job" && queues_jobs && labels.contains_key(QUEUE);
     let names = [QUEUE, PRIORITY, PREEMPTIBLE, BOOKING, GPU_TYPES]
         .into_iter()
         .filter(|_| !is_queued_job)
@@ -68,8 +67,9 @@ impl LabelWarnings {
             found.extend(
                 unused.map(|name| format!("{name} is ignored: it applies to queued Jobs and pods only")),
             );
-            let problem = match opts_in(pod).map(|own| own.unwrap_or_else(|| self.cache.is_queued(namespace)))
-            {
+            // The label of a namespace may be meant for its Jobs alone.
+            let of_namespace = || self.cache.is_queued(namespace) && (self.queues.pods || !self.queues.jobs);
+            let problem = match opts_in(pod).map(|own| own.unwrap_or_else(of_namespace)) {
                 Ok(false) => None,
                 Err(_) => Some("it is not true or false"),
                 Ok(true) if !self.queues.pods => Some("pods queue only under quorate kube --queue-pods"),

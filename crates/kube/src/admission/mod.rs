@@ -6,8 +6,9 @@
 //! | `validate`, `claims` | `/validate`, which decides; its checks of device claims |
 //! | `reserve`, `reclaim` | the reservation of an admitted object; standbys for a denied pod |
 //! | `mutate`, `place` | `/mutate`, which queues workloads; `/place`, which chooses a GPU type |
-//! | `uncounted`, `labels` | warnings of devices that no quota counts, also for `/warn`; warnings of ignored labels |
-//! | `namespaces` | the scope of a namespace |
+//! | `workload` | `/warn`, which tells the author of a workload what its pods will meet |
+//! | `uncounted`, `labels` | devices that no quota counts; warnings of ignored labels |
+//! | `namespaces`, `submitter` | the scope of a namespace; `/stamp`, which names the user within it |
 
 pub(crate) mod claims;
 pub(crate) mod labels;
@@ -17,8 +18,10 @@ pub(crate) mod place;
 pub(crate) mod reclaim;
 pub(crate) mod reserve;
 mod review;
+pub(crate) mod submitter;
 #[cfg(test)]
 mod tests;
 pub(crate) mod uncounted;
 pub(crate) mod validate;
 pub(crate) mod webhook;
+pub(crate) mod workload;

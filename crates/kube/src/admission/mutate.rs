@@ -2,13 +2,11 @@
 
 use std::sync::Arc;
 
-use base64::Engine as _;
-use base64::engine::general_purpose::STANDARD;
 use serde::Deserialize;
 use serde_json::{Value, json};
 
 use super::labels::owner_warnings;
-use super::review::{refusal, reviewed};
+use super::review::answer_mutation;
 use crate::api::cache::Cache;
 use crate::api::permissions::Permissions;
 use crate::common::error::Error;
@@ -46,45 +44,29 @@ impl Mutator {
     pub(super) async fn mutate(&self, body: &[u8]) -> Result<Value, serde_json::Error> {
         let Review { request: Request { uid, resource, namespace, object, old_object } } =
             serde_json::from_slice(body)?;
-        let mut found = object
-            .as_ref()
-            .filter(|it| old_object.is_none() && it["kind"] != "Pod")
-            .map(|it| owner_warnings(self.jobs.is_some(), it))
-            .unwrap_or_default();
-        let mutation =
-            match (["group", "resource"].map(|it| resource.get(it).map_or("", String::as_str)), object) {
-                (["batch", "jobs"], Some(job)) => {
-                    let (job, old): (Box<Job>, Option<Box<Job>>) =
+        let (namespace, mut is_queued_job) = (namespace.unwrap_or_default(), false);
+        let mut mutation =
+            match (["group", "resource"].map(|it| resource.get(it).map_or("", String::as_str)), &object) {
+                (["batch", "jobs"], Some(job)) if let Some(queue) = &self.jobs => {
+                    let (mut job, old): (Box<Job>, Option<Box<Job>>) =
                         serde_json::from_value(json!([job, old_object]))?;
-                    self.job(&job, old.as_deref()).await
+                    let mutation =
+                        Box::pin(mutate_job(queue, &self.permissions, &namespace, &mut job, old.as_deref()))
+                            .await;
+                    is_queued_job = job.has_queue_label();
+                    mutation
                 }
                 (["", "pods"], Some(pod)) if old_object.is_none() => {
-                    let pod: Box<Object> = serde_json::from_value(pod)?;
-                    self.pod(&namespace.unwrap_or_default(), &uid, &pod).await
+                    self.pod(&namespace, &uid, &Box::new(Object::deserialize(pod)?)).await
                 }
                 _ => Ok(Mutation::default()),
             };
-        let response = match mutation.map(|(patch, mut more)| {
-            more.append(&mut found);
-            (patch, more)
-        }) {
-            Ok((None, warnings)) => json!({ "allowed": true, "warnings": warnings }),
-            Ok((Some(patch), warnings)) => {
-                let patch = STANDARD.encode(patch.to_string());
-                json!({ "allowed": true, "warnings": warnings, "patchType": "JSONPatch", "patch": patch })
-            }
-            Err(Error::Invalid(problem)) => refusal(403, "Forbidden", &problem),
-            Err(error) => {
-                self.metrics.report("queue a workload", &error);
-                refusal(503, "ServiceUnavailable", &format!("the queue could not be checked: {error}"))
-            }
-        };
-        Ok(reviewed(uid, response))
-    }
-
-    async fn job(&self, job: &Job, old: Option<&Job>) -> Result<Mutation, Error> {
-        let Some(queue) = &self.jobs else { return Ok(Mutation::default()) };
-        Box::pin(mutate_job(queue, &self.permissions, job, old)).await
+        if let Ok((_, warnings)) = &mut mutation
+            && let Some(owner) = object.filter(|it| old_object.is_none() && it["kind"] != "Pod")
+        {
+            warnings.extend(owner_warnings(is_queued_job, &owner));
+        }
+        Ok(answer_mutation(uid, mutation, &self.metrics))
     }
 
     async fn pod(&self, namespace: &str, review_uid: &str, pod: &Object) -> Result<Mutation, Error> {

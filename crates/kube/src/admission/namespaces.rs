@@ -14,7 +14,7 @@ pub(crate) struct Namespaces {
 }
 
 impl Namespaces {
-    /// A namespace may have been made or mapped a moment ago, so the cache alone exempts none.
+    /// The scope may end in a placeholder. A namespace may have been made or mapped a moment ago, so the cache alone exempts none.
     pub(super) async fn scope_of(&self, namespace: &str) -> Result<Option<String>, Error> {
         let cached = self.cache.scope(namespace);
         if let Some(Some(scope)) = cached {

@@ -85,7 +85,8 @@ impl Placer {
         if open.len() < 2 {
             return Ok(None);
         }
-        let Some(scope) = self.namespaces.scope_of(namespace).await? else { return Ok(None) };
+        let Some(mapped) = self.namespaces.scope_of(namespace).await? else { return Ok(None) };
+        let scope = footprint.scope(&mapped);
         let all =
             self.catalog.governed(&self.client, &scope, self.sizer.convert_placed(&footprint).await?).await?;
         let lasting = |amounts: &Amounts| v1::ReserveRequest { lasting: true, ..probe(&scope, amounts) };

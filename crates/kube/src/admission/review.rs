@@ -1,5 +1,7 @@
 //! The request and the response of an `AdmissionReview`.
 
+use base64::Engine as _;
+use base64::engine::general_purpose::STANDARD;
 use quorate_base::reason;
 use quorate_client::ClientError;
 use quorate_client::v1::rejection::Reason;
@@ -9,8 +11,10 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 
 use crate::common::error::Error;
+use crate::common::metrics::Metrics;
 use crate::model::kind::Kind;
 use crate::model::object::{Object, Texts};
+use crate::queue::Mutation;
 
 /// The words of a `ResourceQuota`, by which Argo and Tekton know to wait.
 const EXCEEDED: &str = "exceeded quota";
@@ -61,6 +65,23 @@ pub(super) fn parse(kind: &Kind, object: &RawValue) -> Result<Object, Error> {
 pub(super) fn reviewed(uid: String, mut response: Value) -> Value {
     response["uid"] = uid.into();
     json!({ "apiVersion": "admission.k8s.io/v1", "kind": "AdmissionReview", "response": response })
+}
+
+/// The answer of a mutating webhook.
+pub(super) fn answer_mutation(uid: String, mutation: Result<Mutation, Error>, metrics: &Metrics) -> Value {
+    let response = match mutation {
+        Ok((None, warnings)) => json!({ "allowed": true, "warnings": warnings }),
+        Ok((Some(patch), warnings)) => {
+            let patch = STANDARD.encode(patch.to_string());
+            json!({ "allowed": true, "warnings": warnings, "patchType": "JSONPatch", "patch": patch })
+        }
+        Err(Error::Invalid(problem)) => refusal(403, "Forbidden", &problem),
+        Err(error) => {
+            metrics.report("prepare a workload", &error);
+            refusal(503, "ServiceUnavailable", &format!("the workload could not be checked: {error}"))
+        }
+    };
+    reviewed(uid, response)
 }
 
 /// `counted` has further warnings if room was taken.

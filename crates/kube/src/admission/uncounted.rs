@@ -1,27 +1,25 @@
-//! Warns of devices that no quota counts, since a limit under another name has no effect on them.
+//! Devices that no quota counts. Under a quota on GPUs, an uncounted GPU is refused. Any other device gives a warning.
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 use std::sync::{Arc, Mutex, PoisonError};
 use std::time::Duration;
 
-use quorate_base::values::kubernetes::{DEVICES_SUFFIX, RESOURCE_CLAIMS};
+use quorate_base::values::kubernetes::RESOURCE_CLAIMS;
 use quorate_client::{Client, ClientError};
-use serde::Deserialize as _;
-use serde_json::value::RawValue;
-use serde_json::{Value, json};
+use rust_decimal::Decimal;
 use tokio::time::{Instant, timeout_at};
 
 use super::namespaces::Namespaces;
-use super::review::{Review, reviewed};
 use crate::accounting::claims::Claims;
 use crate::api::cache::Cache;
 use crate::common::error::Error;
 use crate::common::flag::Flag;
 use crate::ledger::catalog::Catalog;
-use crate::model::gpu_types::GpuTypes;
+use crate::model::gpu_types::{ALL_GPUS, GpuTypes, is_device, is_gpu};
 use crate::model::kind::Kind;
-use crate::model::marks::{EnabledQueues, GangKind, QUEUE, opts_in};
-use crate::model::object::{Object, nested};
+use crate::model::marks::{EnabledQueues, GangKind, opts_in};
+use crate::model::object::Object;
+use crate::model::scope;
 use crate::model::usage::{Amounts, Usage, scopes};
 
 /// A warning is not worth a longer delay of admission.
@@ -43,11 +41,6 @@ impl WarningLog {
     }
 }
 
-/// An extended resource, or a device class of dynamic resource allocation.
-fn is_device(name: &str) -> bool {
-    name.ends_with(DEVICES_SUFFIX) || name.starts_with("requests.") && name.contains('/')
-}
-
 pub(crate) struct DeviceWarnings {
     pub gpu_types: GpuTypes,
     pub queues: EnabledQueues,
@@ -63,30 +56,36 @@ pub(crate) struct DeviceWarnings {
 }
 
 impl DeviceWarnings {
-    /// Admits any workload, with the warnings that its pods will get: those go to its controller, not to its author.
-    pub(super) async fn warn(
-        &self,
-        Review { request }: Review,
-        timeout: Duration,
-    ) -> serde_json::Result<Value> {
-        let workload = serde_json::from_str(request.object.as_deref().map_or("null", RawValue::get))?;
-        let namespace = request.namespace.unwrap_or_default();
-        let warnings = self.of_templates(&namespace, &workload, Instant::now() + timeout).await;
-        Ok(reviewed(request.uid, json!({ "allowed": true, "warnings": warnings })))
+    /// Refuses a GPU that would escape the quotas on GPUs, such as a MIG partition, until the operator maps it.
+    pub(super) async fn check_gpus(&self, scope: &str, kind: &Kind, object: &Object) -> Result<(), Error> {
+        let usage = Usage::of(kind, object).amounts;
+        for device in usage.keys().filter(|name| is_gpu(name) && !self.catalog.is_mapped(name)) {
+            // Until then the catalog may be empty.
+            self.ready.wait().await;
+            let Some(resource) = self.catalog.resource_for(device).filter(|it| it != ALL_GPUS) else {
+                continue;
+            };
+            if self.is_counted(scope, &usage, device, true).await? {
+                continue;
+            }
+            let probe = self.catalog.gpu_resources().into_iter().map(|name| (name, Decimal::ONE)).collect();
+            if let Some(limited) = self.catalog.governed_now(&self.client, scope, probe).await?.keys().next()
+            {
+                return Err(Error::Invalid(format!(
+                    "{scope} has a quota on {limited}, which cannot count {device}: {}, or with '' to leave it uncounted",
+                    self.remedy(device, &resource)
+                )));
+            }
+        }
+        Ok(())
     }
 
-    /// For the pod templates of a workload of any kind.
-    async fn of_templates(&self, namespace: &str, workload: &Value, deadline: Instant) -> BTreeSet<String> {
-        let templates = nested(workload).filter(|it| it["spec"]["containers"].is_array());
-        let pods: Vec<_> = templates.filter_map(|it| Object::deserialize(it).ok()).collect();
-        let mut warnings = BTreeSet::new();
-        // The label of a Job queues its pods.
-        let label = nested(workload).find_map(|it| it["labels"][QUEUE].as_str());
-        for mut pod in pods {
-            pod.metadata.labels.extend(label.map(|value| (QUEUE.to_owned(), value.to_owned())));
-            warnings.extend(self.of_object(namespace, &Kind::Pod, &pod, deadline).await);
-        }
-        warnings
+    fn remedy(&self, device: &str, resource: &str) -> String {
+        let register = if self.catalog.is_capacity(resource) { "" } else { "register and " };
+        format!(
+            "{register}set a quota on the resource {resource}, or map it with '{device}' = 'RESOURCE' under \
+             [resources] in the --config of quorate kube"
+        )
     }
 
     /// Empty if the check fails: it never decides an admission.
@@ -118,7 +117,8 @@ impl DeviceWarnings {
         if !has_claims && !usage.keys().any(|name| is_device(name)) {
             return Ok(Vec::new());
         }
-        let Some(scope) = self.namespaces.scope_of(namespace).await? else { return Ok(Vec::new()) };
+        let Some(mapped) = self.namespaces.scope_of(namespace).await? else { return Ok(Vec::new()) };
+        let scope = scope::resolve(&mapped, scope::submitter(object));
         self.ready.wait().await;
         let mut warnings = Vec::new();
         if has_claims && self.counts_claims {
@@ -135,11 +135,8 @@ impl DeviceWarnings {
             if let Some(resource) = self.catalog.resource_for(device)
                 && !self.is_counted(&scope, &usage, device, is_queued).await?
             {
-                let register = if self.catalog.is_capacity(&resource) { "" } else { "register and " };
-                warnings.push(format!(
-                    "no quota of {scope} counts {device}: {register}set a quota on the resource {resource}, or map it with \
-                     '{device}' = 'RESOURCE' under [resources] in the --config of quorate kube"
-                ));
+                warnings
+                    .push(format!("no quota of {scope} counts {device}: {}", self.remedy(device, &resource)));
             }
         }
         if !warnings.is_empty() && !self.tree_has_quotas(&scope).await? {

@@ -14,6 +14,7 @@ use super::labels::LabelWarnings;
 use super::namespaces::Namespaces;
 use super::reserve::{AdmissionDemand, Reserver};
 use super::review::{Request, Review, Verdict, allow, answer_failure, parse, refusal, reviewed};
+use super::submitter::Submitters;
 use super::uncounted::DeviceWarnings;
 use crate::accounting::claims::Claims;
 use crate::accounting::sizer::Sizer;
@@ -26,8 +27,9 @@ use crate::ledger::catalog::Catalog;
 use crate::model::footprint::Footprint;
 use crate::model::gpu_types::GpuTypes;
 use crate::model::kind::Kind;
-use crate::model::marks::booking;
+use crate::model::marks::{SUBMITTER, booking};
 use crate::model::object::{Object, Reference};
+use crate::model::scope;
 use crate::model::usage::{Amounts, Usage, growth, pod, scopes};
 use crate::model::workload::Workload;
 use crate::queue::guard::Guard;
@@ -53,6 +55,7 @@ pub(crate) struct Validator {
     pub reserver: Reserver,
     pub labels: LabelWarnings,
     pub devices: Arc<DeviceWarnings>,
+    pub submitters: Arc<Submitters>,
     pub metrics: Arc<Metrics>,
     pub ready: Flag,
 }
@@ -101,6 +104,9 @@ impl Validator {
         let old = request.old_object.as_deref().map(|old| parse(&kind, old)).transpose()?;
         let mut warnings = Vec::new();
         if kind == Kind::Pod {
+            if old.as_ref().is_some_and(|old| scope::submitter(old) != scope::submitter(&new)) {
+                return Err(Error::Invalid(format!("{SUBMITTER} of a pod cannot change")));
+            }
             let is_dry_run = request.dry_run == Some(true);
             warnings = self.labels.of_pod(&new, old.as_ref());
             if let Some(refusal) =
@@ -116,13 +122,9 @@ impl Validator {
         // Until then the ledger may show room that existing objects take.
         self.ready.wait().await;
 
-        if kind == Kind::Pod && old.is_none() {
-            match (self.missing_requests(client, &demand.scope, &new).await, self.needs_requests) {
-                (Ok(Some(problem)), true) => return Err(Error::Invalid(problem)),
-                (Err(error), true) => return Err(error),
-                (missing, _) => warnings.extend(missing.ok().flatten()),
-            }
-            if !self.sizer.is_left_to_gang(&demand.new) {
+        if old.is_none() {
+            warnings.extend(Box::pin(self.check_countable(client, &demand, &new)).await?);
+            if kind == Kind::Pod && !self.sizer.is_left_to_gang(&demand.new) {
                 demand.booking_id = booking(&new.metadata.annotations).map_err(Error::Invalid)?;
                 demand.workload = Some(Workload::of_plain(&self.gpu_types, &new));
             }
@@ -177,6 +179,34 @@ impl Validator {
         None
     }
 
+    /// Refuses a new object that would escape a quota. Returns a warning in place of a refusal that is switched off.
+    async fn check_countable(
+        &self,
+        client: &Client,
+        demand: &AdmissionDemand<'_>,
+        new: &Object,
+    ) -> Result<Option<String>, Error> {
+        let checking = async {
+            self.devices.check_gpus(&demand.scope, &demand.object.kind, new).await?;
+            match self.missing_requests(client, &demand.scope, new).await {
+                Ok(Some(problem)) if self.needs_requests => Err(Error::Invalid(problem)),
+                Err(_) if !self.needs_requests => Ok(None),
+                missing => missing,
+            }
+        };
+        match checking.await {
+            Err(Error::Invalid(problem)) => {
+                for guard in self.guards.iter().filter(|_| !demand.is_dry_run) {
+                    Box::pin(guard.note_refusal(new, &problem)).await;
+                }
+                Err(Error::Invalid(problem))
+            }
+            // Queued work replaces its pods while the ledger is down.
+            Err(_) if self.sizer.is_left_to_gang(&demand.new) => Ok(None),
+            checked => checked,
+        }
+    }
+
     /// Names the containers that escape a quota on CPU or memory, in the words of a `ResourceQuota`.
     async fn missing_requests(
         &self,
@@ -219,7 +249,10 @@ impl Validator {
             let problem = "the object lacks a uid or a namespace: register the webhook as a validating one";
             return Err(Error::Invalid(problem.to_owned()));
         }
-        let Some(scope) = self.namespaces.scope_of(&object.namespace).await? else { return Ok(None) };
+        let Some(mapped) = self.namespaces.scope_of(&object.namespace).await? else { return Ok(None) };
+        if old.is_none() && *kind == Kind::Pod {
+            self.submitters.check(request, &mapped, new).await?;
+        }
         if let Some(problem) = problem {
             return Err(Error::Invalid(problem));
         }
@@ -236,7 +269,7 @@ impl Validator {
             owner: new.controller().or(new.metadata.owner_references.first()),
             workload: None,
             waits_until,
-            scope,
+            scope: scope::resolve(&mapped, scope::submitter(new)),
             old: old.map(|old| Footprint::new(kind, old, before.amounts)),
             new: self.claims.with_claimant(Footprint::new(kind, new, after.amounts)).await?,
             booking_id: 0,

@@ -1,4 +1,4 @@
-//! The HTTPS server: `/validate`, `/mutate`, `/place`, `/warn`, the probes and the metrics.
+//! The HTTPS server: `/validate`, `/mutate`, `/stamp`, `/place`, `/warn`, the probes and the metrics.
 
 use std::convert::Infallible;
 use std::io;
@@ -21,8 +21,9 @@ use tokio::time::timeout;
 
 use super::mutate::Mutator;
 use super::place::Placer;
-use super::uncounted::DeviceWarnings;
+use super::submitter::Submitters;
 use super::validate::Validator;
+use super::workload::WorkloadCheck;
 use crate::api::watch::Watches;
 use crate::common::RETRY;
 use crate::common::error::Error;
@@ -45,7 +46,8 @@ pub(crate) struct Webhook {
     pub validator: Validator,
     pub mutator: Mutator,
     pub placer: Placer,
-    pub devices: Arc<DeviceWarnings>,
+    pub submitters: Arc<Submitters>,
+    pub workloads: WorkloadCheck,
     pub watches: Arc<Watches>,
     pub metrics: Arc<Metrics>,
     pub ready: Flag,
@@ -105,6 +107,7 @@ impl Webhook {
     async fn route(&self, tls: &Tls, origin: &Origin, request: Request<Incoming>) -> Response<Body> {
         let (head, body) = request.into_parts();
         let (prefix, path) = head.uri.path().split_at(head.uri.path().rfind('/').unwrap_or(0));
+        let is_review = matches!(path, "/validate" | "/mutate" | "/stamp" | "/place" | "/warn");
         match (head.method.as_str(), path) {
             _ if origin.lacks_tls => text(400, "this port speaks HTTPS"),
             ("GET" | "HEAD", "/healthz") => text(200, "ok"),
@@ -117,23 +120,19 @@ impl Webhook {
             ("GET" | "HEAD", "/metrics") => {
                 response(200, prometheus::TEXT_FORMAT, self.metrics.text(self.check_ready().is_ok(), tls))
             }
-            ("POST", "/validate" | "/mutate" | "/place" | "/warn")
-                if self.needs_client_certificate && origin.subject.is_none() =>
-            {
+            ("POST", _) if is_review && self.needs_client_certificate && origin.subject.is_none() => {
                 text(403, "a client certificate with a common name is needed")
             }
-            ("POST", "/validate" | "/mutate" | "/place" | "/warn") if !self.is_secret(prefix) => {
+            ("POST", _) if is_review && !self.is_secret(prefix) => {
                 text(403, "the path must begin with the secret of --webhook-secret-file, if there is one")
             }
-            ("POST", "/validate" | "/mutate" | "/place" | "/warn") => {
-                self.review(path, &head.uri, Body::new(body)).await
-            }
-            (_, "/validate" | "/mutate" | "/place" | "/warn" | "/healthz" | "/readyz" | "/metrics") => {
+            ("POST", _) if is_review => self.review(path, &head.uri, Body::new(body)).await,
+            _ if is_review || matches!(path, "/healthz" | "/readyz" | "/metrics") => {
                 text(405, "the method is not allowed here")
             }
             _ => text(
                 404,
-                "there are POST /validate, /mutate, /place and /warn, and GET /healthz, /readyz and /metrics",
+                "there are POST /validate, /mutate, /stamp, /place and /warn, and GET /healthz, /readyz and /metrics",
             ),
         }
     }
@@ -157,7 +156,8 @@ impl Webhook {
             match path {
                 "/mutate" => Box::pin(self.mutator.mutate(&body)).await,
                 "/place" => Ok(Box::pin(self.placer.place(serde_json::from_slice(&body)?, time_limit)).await),
-                "/warn" => self.devices.warn(serde_json::from_slice(&body)?, time_limit).await,
+                "/stamp" => Ok(self.submitters.stamp(serde_json::from_slice(&body)?).await),
+                "/warn" => self.workloads.review(serde_json::from_slice(&body)?, time_limit).await,
                 _ => Ok(self.validator.validate(serde_json::from_slice(&body)?, time_limit).await),
             }
         };

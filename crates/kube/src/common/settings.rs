@@ -27,9 +27,12 @@ pub struct Settings {
     pub queue_jobs: Option<String>,
     /// The namespace for the Leases of queued pods. Without it no pod is queued.
     pub queue_pods: Option<String>,
-    /// The time in which a gang must first become ready; 0 for no limit.
+    /// The time for which a gang may have fewer ready pods than it wants; 0 for no limit.
     pub ready_timeout_ms: u64,
     pub gpu_types: BTreeMap<String, BTreeMap<String, String>>,
+    /// The pool in which no more GPUs are granted than the usable nodes have.
+    pub followed_pool: Option<String>,
+    pub pool_share: BTreeMap<String, u32>,
 }
 
 #[derive(Default, Deserialize)]
@@ -40,6 +43,8 @@ pub struct ConfigFile {
     pub log: LogSettings,
     /// Node labels by the ledger's resource for a GPU type.
     pub gpu_types: BTreeMap<String, BTreeMap<String, String>>,
+    /// By resource, the GPUs that this cluster adds to a pool of several clusters.
+    pub pool_share: BTreeMap<String, u32>,
 }
 
 impl ConfigFile {

@@ -26,10 +26,11 @@ pub(crate) struct DesiredState {
 }
 
 impl DesiredState {
-    pub(super) async fn of_footprint(&self, scope: &str, footprint: &Footprint) -> Result<Desired, Error> {
+    pub(super) async fn of_footprint(&self, mapped: &str, footprint: &Footprint) -> Result<Desired, Error> {
+        let scope = footprint.scope(mapped);
         let amounts =
-            self.catalog.governed(&self.client, scope, self.sizer.convert_placed(footprint).await?).await?;
-        Ok(Desired { scope: scope.to_owned(), amounts, defer_cost: footprint.is_unscheduled })
+            self.catalog.governed(&self.client, &scope, self.sizer.convert_placed(footprint).await?).await?;
+        Ok(Desired { scope, amounts, defer_cost: footprint.is_unscheduled })
     }
 
     /// `None` if the namespace, or the pod of a claim, is newer than the cache.
@@ -50,11 +51,12 @@ impl DesiredState {
             return Ok(Desired::default());
         }
         let Some(stored) = self.api.stored(object).await? else { return Ok(Desired::default()) };
-        let Some(scope) = self.api.scope_of(&object.namespace).await? else {
+        let Some(mapped) = self.api.scope_of(&object.namespace).await? else {
             return Ok(Desired::default());
         };
         self.catalog.refresh(&self.client).await?;
         let footprint = self.claims.with_claimant(Footprint::of(&object.kind, &stored)).await?;
+        let scope = footprint.scope(&mapped);
         let amounts = self
             .catalog
             .governed_now(&self.client, &scope, self.sizer.convert_placed(&footprint).await?)

@@ -58,5 +58,6 @@ impl Controller {
         tasks.spawn(Arc::clone(&self.confirmer).keep_renewing());
         tasks.spawn(Arc::clone(&self.standby_review).run());
         tasks.spawn(Arc::clone(&self.renewer).run());
+        tasks.spawn(Arc::clone(&self.syncer.nodes).run());
     }
 }

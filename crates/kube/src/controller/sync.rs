@@ -10,6 +10,7 @@ use tokio::task::JoinSet;
 
 use super::desired::DesiredState;
 use super::work_queue::{Batch, WorkQueue};
+use crate::accounting::nodes::NodeFollower;
 use crate::accounting::standby::Standbys;
 use crate::api::cache::Cache;
 use crate::common::RETRY;
@@ -29,6 +30,7 @@ pub(crate) struct Syncer {
     pub cache: Arc<Cache>,
     pub ledger: Arc<Ledger>,
     pub standbys: Arc<Standbys>,
+    pub nodes: Arc<NodeFollower>,
     pub desired: Arc<DesiredState>,
     pub work: Arc<WorkQueue>,
     pub metrics: Arc<Metrics>,
@@ -45,6 +47,7 @@ impl Syncer {
 
     /// Returns false if some were queued again. A rejected one waits for the next comparison.
     pub(super) async fn sync_all(self: &Arc<Self>, mut batch: Batch) -> bool {
+        Box::pin(self.nodes.catch_up()).await;
         let (mut running, mut is_done) = (JoinSet::new(), true);
         loop {
             while running.len() < CONCURRENCY

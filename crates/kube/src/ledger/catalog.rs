@@ -1,6 +1,6 @@
 //! Turns usage into amounts of the ledger's resources, and leaves out those that no quota governs.
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 use std::sync::{Arc, Mutex, MutexGuard};
 use std::time::Duration;
 
@@ -14,7 +14,7 @@ use tokio::time::Instant;
 use super::holds;
 use super::resources::Resources;
 use crate::common::error::Error;
-use crate::model::gpu_types::GpuTypes;
+use crate::model::gpu_types::{GpuTypes, WHOLE_GPUS};
 use crate::model::kind::Kind;
 use crate::model::object::Texts;
 use crate::model::usage::Amounts;
@@ -119,6 +119,17 @@ impl Catalog {
 
     pub(crate) fn resource_for(&self, name: &str) -> Option<String> {
         self.known().resources.resource_for(name)
+    }
+
+    /// Whether the configuration says how a name counts.
+    pub(crate) fn is_mapped(&self, name: &str) -> bool {
+        self.overrides.contains_key(name)
+    }
+
+    /// The registered resources that count whole GPUs, in total or by type.
+    pub(crate) fn gpu_resources(&self) -> BTreeSet<String> {
+        let totals = WHOLE_GPUS.iter().filter_map(|name| self.resource_for(name));
+        totals.chain(self.gpu_types.names()).filter(|name| self.is_capacity(name)).collect()
     }
 
     pub(crate) fn is_object_count(&self, resource: &str) -> bool {

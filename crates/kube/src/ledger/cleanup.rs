@@ -14,7 +14,9 @@ pub async fn holds_of_cluster(
     kept_uid: Option<&str>,
 ) -> Result<Vec<v1::Hold>, Error> {
     let mut all = Vec::new();
-    for family in ["kube", GangKind::Jobs.family(), GangKind::Pods.family(), holds::STANDBY_FAMILY] {
+    for family in
+        ["kube", GangKind::Jobs.family(), GangKind::Pods.family(), holds::STANDBY_FAMILY, holds::NODES_FAMILY]
+    {
         all.append(&mut holds::list(client, &format!("{family}/{cluster}"), "").await?.holds);
     }
     all.retain(|hold| {

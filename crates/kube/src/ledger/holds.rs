@@ -9,6 +9,8 @@ use crate::model::usage::{self, Amounts};
 
 /// The start of the consumer of standbys.
 pub(crate) const STANDBY_FAMILY: &str = "kube-standby";
+/// The start of the consumer of the holds for missing GPUs.
+pub(crate) const NODES_FAMILY: &str = "kube-nodes";
 pub(crate) const CLUSTER_UID: &str = "cluster-uid";
 /// The label of a hold for growth: a checksum of what the object took before.
 pub(crate) const BASE: &str = "base";

@@ -8,6 +8,7 @@ use quorate_base::values::kubernetes::selector::Requirement;
 use quorate_base::values::quantity::Target;
 use quorate_client::v1;
 
+use crate::model::gpu_types::{ALL_GPUS, WHOLE_GPUS};
 use crate::model::object::Texts;
 use crate::model::usage::{Amounts, scopes};
 
@@ -41,9 +42,10 @@ impl Resources {
 
     fn find(&self, name: &str) -> Option<&v1::Resource> {
         let bandwidth = kubernetes::BANDWIDTHS.contains(&name).then_some("bandwidth_mbps");
+        let built_in = bandwidth.or(WHOLE_GPUS.contains(&name).then_some(ALL_GPUS));
         match self.overrides.get(name) {
             Some(resource) => self.capacities.get(resource),
-            None => kubernetes::resources(name).chain(bandwidth).find_map(|name| self.capacities.get(name)),
+            None => kubernetes::resources(name).chain(built_in).find_map(|name| self.capacities.get(name)),
         }
     }
 

@@ -15,7 +15,7 @@ const GROWTH_TTL_MS: u64 = 5_000;
 
 /// Reserves `request` in exchange for as much of `old` as it needs, unless those holds have changed.
 ///
-/// Limits, budgets and locks decide as for any request. Room that was held already passes earmarks and rates.
+/// Limits and locks decide as for any request. Room that was held already passes earmarks, rates and exhausted budgets.
 /// Within the rest of its run time it also passes the cuts that were scheduled since its grant.
 pub(crate) async fn swap(
     ledger: &Ledger,
@@ -67,8 +67,11 @@ async fn swap_equal(
     let key = std::mem::take(&mut request.key);
     let has_same_terms = givers.iter().all(|it| it.preemptible == request.preemptible);
     let is_same_run = request.run_ms.is_some() && givers.iter().all(|it| it.ends_at_ms != 0);
-    let is_passed = |rule: v1::Rule| {
-        matches!(rule, v1::Rule::Earmarked | v1::Rule::Rate) || is_same_run && rule == v1::Rule::Guaranteed
+    let capacities = holds::requested(&request)?;
+    let is_passed = |blocking: &v1::Blocking| match blocking.rule() {
+        v1::Rule::Earmarked | v1::Rule::Rate => true,
+        v1::Rule::Guaranteed => is_same_run,
+        _ => !capacities.contains_key(&blocking.resource),
     };
     while let Err(error) = exchange(&ledger.client, &returns, &request, None).await {
         match error.reason() {
@@ -76,7 +79,7 @@ async fn swap_equal(
             Some(Reason::Denied(denied))
                 if has_same_terms
                     && request.mode() != v1::Mode::Force
-                    && denied.blocking.iter().all(|it| is_passed(it.rule())) =>
+                    && denied.blocking.iter().all(is_passed) =>
             {
                 request.set_mode(v1::Mode::Force);
             }

@@ -92,6 +92,16 @@ fn the_configuration_comes_before_the_kubernetes_name_and_that_before_the_built_
 }
 
 #[test]
+fn the_whole_gpus_of_all_vendors_count_together_and_a_partition_does_not() {
+    let usage =
+        amounts("requests.amd.com/gpu=2 requests.gpu.intel.com/xe=1 requests.nvidia.com/mig-1g.10gb=7");
+    assert_eq!(
+        catalog("", &[("concurrent_gpus", "GPU", 0)]).convert(&usage),
+        Ok(amounts("concurrent_gpus=3"))
+    );
+}
+
+#[test]
 fn a_mapping_that_cannot_work_is_refused() {
     let problem = |config: &str| catalog(config, &[("vcpus", "vCPU", 3)]).check_overrides().unwrap_err();
     assert!(problem("resources.pods = 'instance'").contains("no capacity"));

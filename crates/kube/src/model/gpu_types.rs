@@ -2,6 +2,7 @@
 
 use std::collections::BTreeMap;
 
+use quorate_base::values::kubernetes::DEVICES_SUFFIX;
 use rust_decimal::Decimal;
 
 use super::kind::Kind;
@@ -11,9 +12,37 @@ use super::usage::{Amounts, Usage, scopes};
 #[derive(Clone, Default)]
 pub(crate) struct GpuTypes(BTreeMap<String, Texts>);
 
+/// The built-in resource for the GPUs of all vendors and types.
+pub(crate) const ALL_GPUS: &str = "concurrent_gpus";
+
+/// The requests that count under [`ALL_GPUS`] without a mapping.
+pub(crate) const WHOLE_GPUS: [&str; 4] = [
+    "requests.nvidia.com/gpu",
+    "requests.amd.com/gpu",
+    "requests.gpu.intel.com/i915",
+    "requests.gpu.intel.com/xe",
+];
+
+/// The names of partitions that lack the word `gpu`: NVIDIA's MIG, and AMD's compute partitions.
+const PARTITIONS: [&str; 6] =
+    ["/mig-", "mig.nvidia.com", "amd.com/spx", "amd.com/dpx", "amd.com/qpx", "amd.com/cpx"];
+
+/// Whether a request or a device class is for GPUs, or for parts of one.
+pub(crate) fn is_gpu(name: &str) -> bool {
+    let name = name.to_ascii_lowercase();
+    is_device(&name) && (name.contains("gpu") || PARTITIONS.iter().any(|part| name.contains(part)))
+}
+
+/// An extended resource, or a device class of dynamic resource allocation.
+pub(crate) fn is_device(name: &str) -> bool {
+    name.ends_with(DEVICES_SUFFIX) || name.starts_with("requests.") && name.contains('/')
+}
+
+/// The number of whole GPUs.
 pub(crate) fn gpus(usage: &Amounts) -> Decimal {
-    let gpus = usage.iter().filter(|(name, _)| name.starts_with("requests.") && name.ends_with("/gpu"));
-    gpus.map(|(_, count)| count).sum()
+    let is_whole =
+        |name: &str| name.starts_with("requests.") && name.ends_with("/gpu") || WHOLE_GPUS.contains(&name);
+    usage.iter().filter(|(name, _)| is_whole(name)).map(|(_, count)| count).sum()
 }
 
 impl GpuTypes {

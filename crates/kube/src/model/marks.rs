@@ -20,6 +20,8 @@ pub(crate) const GROUP_SIZE: &str = "quorate.io/group-size";
 pub(crate) const PRIORITY: &str = "quorate.io/priority";
 pub(crate) const PREEMPTIBLE: &str = "quorate.io/preemptible";
 pub(crate) const BOOKING: &str = "quorate.io/booking";
+/// The annotation of a pod or a pod template that names its submitter. Only the webhook writes it.
+pub(crate) const SUBMITTER: &str = "quorate.io/submitter";
 /// A label, for selectors.
 pub(crate) const JOB_UID: &str = "quorate.io/job-uid";
 /// An annotation, since a name can be too long for a label.

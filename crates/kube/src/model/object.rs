@@ -120,7 +120,7 @@ impl Object {
         Some(Duration::from_millis(end_ms.saturating_sub(SystemClock.now_ms())))
     }
 
-    /// The scope of a namespace.
+    /// The scope of a namespace, which may end in a placeholder.
     pub(crate) fn scope(&self) -> Option<String> {
         let annotated = self.metadata.annotations.get(SCOPE).filter(|scope| !scope.is_empty()).cloned();
         let labelled = self.metadata.labels.get(SCOPE).filter(|scope| !scope.is_empty());
@@ -131,6 +131,14 @@ impl Object {
 
     pub(crate) fn is_ready(&self) -> bool {
         self.status.conditions.iter().any(|it| it.kind == "Ready" && it.status == "True")
+    }
+
+    /// Whether a pod uses its node. One whose containers are not all ready may well do so, as when one has finished. The
+    /// pod of a lost node is not ready although its containers last were.
+    pub(crate) fn is_running(&self) -> bool {
+        let has_unready =
+            self.status.conditions.iter().any(|it| it.kind == "ContainersReady" && it.status == "False");
+        self.status.phase == "Running" && !self.is_terminating() && (self.is_ready() || has_unready)
     }
 
     pub(crate) fn is_terminating(&self) -> bool {

@@ -9,6 +9,7 @@ use super::gpu_types::GpuTypes;
 use super::group::group_of;
 use super::kind::Kind;
 use super::object::{MAX_TEXT_BYTES, Object, Texts};
+use super::scope;
 use super::usage::Usage;
 
 /// The label of a hold that has [`Workload::owner`].
@@ -48,11 +49,12 @@ impl Workload {
         })
     }
 
-    /// Bare pods of one size stand in for each other, since a retry may have another name.
+    /// Bare pods of one size and submitter stand in for each other, since a retry may have another name.
     pub(crate) fn of_plain(gpu_types: &GpuTypes, pod: &Object) -> Self {
         Self::of(pod).unwrap_or_else(|| {
             let size = gpu_types.deselect(Usage::of(&Kind::Pod, pod).amounts);
-            let owner = format!("pods/{:08x}", crc32c::crc32c(format!("{size:?}").as_bytes()));
+            let submitter = scope::submitter(pod).unwrap_or_default();
+            let owner = format!("pods/{:08x}", crc32c::crc32c(format!("{size:?}{submitter}").as_bytes()));
             Self { namespace: pod.metadata.namespace.clone(), owner, group: None }
         })
     }

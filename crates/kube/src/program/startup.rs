@@ -4,6 +4,7 @@ use std::sync::Arc;
 
 use quorate_client::ClientError;
 
+use crate::accounting::nodes::NodeFollower;
 use crate::api::client::Api;
 use crate::api::permissions::Permissions;
 use crate::common::RETRY;
@@ -20,6 +21,7 @@ pub(super) struct Startup {
     pub permissions: Arc<Permissions>,
     pub ledger: Arc<Ledger>,
     pub catalog: Arc<Catalog>,
+    pub nodes: Arc<NodeFollower>,
     pub queues: Vec<Arc<Queue>>,
     pub metrics: Arc<Metrics>,
 }
@@ -48,6 +50,7 @@ impl Startup {
         }
         self.permissions.check().await?;
         self.catalog.check_overrides().map_err(Error::Invalid)?;
+        self.nodes.check_setup().await?;
         // Shows a missing permission at once.
         self.ledger.position().await?;
         self.ledger.set_cluster_uid(system.metadata.uid);

@@ -9,6 +9,7 @@ use tokio::sync::Notify;
 use super::Kube;
 use super::startup::Startup;
 use crate::accounting::claims::Claims;
+use crate::accounting::nodes::NodeFollower;
 use crate::accounting::sizer::Sizer;
 use crate::accounting::standby::Standbys;
 use crate::accounting::supply::GpuSupply;
@@ -19,9 +20,11 @@ use crate::admission::namespaces::Namespaces;
 use crate::admission::place::Placer;
 use crate::admission::reclaim::Reclaimer;
 use crate::admission::reserve::Reserver;
+use crate::admission::submitter::Submitters;
 use crate::admission::uncounted::{DeviceWarnings, WarningLog};
 use crate::admission::validate::Validator;
 use crate::admission::webhook::Webhook;
+use crate::admission::workload::WorkloadCheck;
 use crate::api::cache::Cache;
 use crate::api::client::Api;
 use crate::api::kubeconfig::Access;
@@ -72,6 +75,7 @@ pub(super) struct Wiring {
     sizer: Arc<Sizer>,
     supply: Arc<GpuSupply>,
     standbys: Arc<Standbys>,
+    nodes: Arc<NodeFollower>,
     restore: Arc<Restore>,
     pending: Arc<PendingAdmissions>,
 }
@@ -133,6 +137,7 @@ impl Wiring {
             catalog.clone(),
             metrics.clone(),
         ));
+        let nodes = Arc::new(NodeFollower::new(&settings, watches.clone(), ledger.clone(), catalog.clone())?);
         Ok(Self {
             settings,
             kinds,
@@ -151,6 +156,7 @@ impl Wiring {
             sizer,
             supply,
             standbys,
+            nodes,
             restore: Arc::default(),
             pending: Arc::default(),
         })
@@ -180,6 +186,7 @@ impl Wiring {
                 permissions: self.permissions,
                 ledger: self.ledger,
                 catalog: self.catalog,
+                nodes: self.nodes,
                 queues,
                 metrics: self.metrics,
             },
@@ -212,6 +219,7 @@ impl Wiring {
             catalog: self.catalog.clone(),
             claims: self.claims.clone(),
             standbys: self.standbys.clone(),
+            nodes: self.nodes.clone(),
             resolver,
             metrics: self.metrics.clone(),
             actions: Actions::new(kind, &self.metrics.registry),
@@ -248,6 +256,7 @@ impl Wiring {
             cache: self.cache.clone(),
             ledger: self.ledger.clone(),
             standbys: self.standbys.clone(),
+            nodes: self.nodes.clone(),
             desired: desired.clone(),
             work: work.clone(),
             metrics: self.metrics.clone(),
@@ -332,6 +341,7 @@ impl Wiring {
             ready: self.ready.clone(),
             log: WarningLog::default(),
         });
+        let submitters = Arc::new(Submitters { namespaces: namespaces.clone() });
         let placer = Placer {
             gpu_types: self.gpu_types.clone(),
             queues: self.enabled_queues,
@@ -348,10 +358,11 @@ impl Wiring {
             needs_client_certificate: self.settings.needs_client_certificate,
             path_secret: self.settings.path_secret.clone(),
             fails_open: self.settings.fails_open,
-            validator: self.validator(queues, namespaces, devices.clone()),
+            validator: self.validator(queues, namespaces, devices.clone(), submitters.clone()),
             mutator,
             placer,
-            devices,
+            workloads: WorkloadCheck { devices, submitters: submitters.clone() },
+            submitters,
             watches: self.watches.clone(),
             metrics: self.metrics.clone(),
             ready: self.ready.clone(),
@@ -364,6 +375,7 @@ impl Wiring {
         queues: &[Arc<Queue>],
         namespaces: Arc<Namespaces>,
         devices: Arc<DeviceWarnings>,
+        submitters: Arc<Submitters>,
     ) -> Validator {
         let reclaimer = Reclaimer {
             api: self.api.clone(),
@@ -407,6 +419,7 @@ impl Wiring {
             reserver,
             labels,
             devices,
+            submitters,
             metrics: self.metrics.clone(),
             ready: self.ready.clone(),
         }

@@ -13,6 +13,7 @@ use super::{Queue, RECHECK, RESYNC};
 use crate::api::cache::Cache;
 use crate::common::error::Error;
 use crate::model::object::Reference;
+use crate::model::scope;
 
 /// The delay until the next step of a blocked gang whose answer stays the same.
 pub(super) const BLOCKED_RESYNC: Duration = Duration::from_secs(600);
@@ -83,8 +84,9 @@ pub(super) async fn recheck(queue: &Queue, cache: &Cache) {
                     let new = Box::pin(checking).await.err().as_ref().map(without_figures);
                     checked.insert(pod_set.clone(), (position, Instant::now(), new));
                 }
+                let mapped = cache.scope(&id.namespace).flatten();
                 if checked[&pod_set].2 != Some(answer)
-                    || cache.scope(&id.namespace).flatten() != pod_set.scope
+                    || mapped.map(|it| scope::resolve(&it, pod_set.submitter.as_deref())) != pod_set.scope
                 {
                     queue.work.wake(id.clone());
                 }

@@ -5,6 +5,7 @@ use std::sync::Arc;
 
 use quorate_client::{Client, v1};
 
+use super::budget::Budgets;
 use super::terms::{Terms, is_draw};
 use crate::accounting::standby::Standbys;
 use crate::accounting::supply::{Choice, GpuSupply};
@@ -24,6 +25,7 @@ const MAX_ALTERNATIVES: usize = 8;
 #[derive(Clone, PartialEq, Eq, PartialOrd, Ord)]
 pub(super) struct PodSet {
     pub scope: Option<String>,
+    pub submitter: Option<String>,
     /// The number of pods of each size.
     pub sizes: BTreeMap<Amounts, usize>,
     /// Of the pods that leave their GPU type open.
@@ -140,7 +142,25 @@ impl DemandResolver {
         let choices =
             Box::pin(self.supply.schedulable_choices(&scope, choices, &pod_set.nodes, terms.is_preemptible))
                 .await?;
-        Ok(Demand { scope, choices, terms })
+        Box::pin(self.affordable(Demand { scope, choices, terms })).await
+    }
+
+    /// Leaves out the GPU types for which the budget would not last until the deadline.
+    async fn affordable(&self, mut demand: Demand) -> Result<Demand, Error> {
+        if demand.terms.deadline_ms.is_none() || demand.is_empty() {
+            return Ok(demand);
+        }
+        let (budgets, mut refusal) = (Budgets { client: &self.client, catalog: &self.catalog }, None);
+        for choice in std::mem::take(&mut demand.choices) {
+            match budgets.deadline_refusal(&demand.scope, &choice.1, &demand.terms).await? {
+                None => demand.choices.push(choice),
+                refused => refusal = refused,
+            }
+        }
+        match refusal {
+            Some(refusal) if demand.choices.is_empty() => Err(Error::Invalid(refusal)),
+            _ => Ok(demand),
+        }
     }
 }
 

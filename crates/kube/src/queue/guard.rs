@@ -4,7 +4,7 @@ use std::sync::Arc;
 
 use super::Queue;
 use super::gang::Gang;
-use super::jobs::Draws;
+use super::jobs::{Draws, block_job};
 use super::pods::guard_gate;
 use crate::common::error::Error;
 use crate::common::flag::Flag;
@@ -23,6 +23,20 @@ pub(crate) struct Guard {
 impl Guard {
     pub(crate) fn new(queue: Arc<Queue>, ready: Flag) -> Self {
         Self { queue, ready, draws: Draws::default() }
+    }
+
+    /// A Job whose pods are all refused must not keep its grant.
+    pub(crate) async fn note_refusal(&self, pod: &Object, problem: &str) {
+        let id = self
+            .queue
+            .kind
+            .gang_of(&pod.metadata.namespace, pod)
+            .filter(|_| self.queue.kind == GangKind::Jobs);
+        if let Some(id) = id
+            && let Err(error) = block_job(&Gang::new(&self.queue, &id), pod, problem).await
+        {
+            self.queue.metrics.report(&format!("block {}", id.job()), &error);
+        }
     }
 
     /// The reason, if the pod is denied.

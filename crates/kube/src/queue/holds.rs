@@ -5,15 +5,16 @@ use std::time::Duration;
 use quorate_client::{ClientError, v1};
 use quorate_describe as describe;
 
+use super::budget::EXHAUSTED;
 use super::restore::Restore;
 use super::work_queue::GangWorkQueue;
-use super::{Actions, RECHECK};
+use super::{Actions, PREEMPTED, RECHECK, RUN_OVER};
 use crate::common::error::Error;
 use crate::ledger::catalog::Catalog;
 use crate::ledger::client::Ledger;
 use crate::ledger::holds::{self, amounts, is_waiting};
 use crate::model::marks::GangKind;
-use crate::model::object::Reference;
+use crate::model::object::{Object, Reference};
 use crate::model::usage::{Amounts, growth};
 
 /// Waiters behind this position are explained equally often.
@@ -51,8 +52,32 @@ pub(super) fn is_preempted(hold: &v1::Hold) -> bool {
     ![0, hold.ends_at_ms].contains(&hold.notice_ends_at_ms)
 }
 
+/// The last moment at which the pods of a hold still get their grace period before they must be gone, and why they must.
+/// Pods without a node have nothing to lose, and give way at once.
+pub(super) fn stop(
+    hold: &v1::Hold,
+    pods: &[&Object],
+    budget_notice_ms: Option<u64>,
+) -> Option<(u64, &'static str)> {
+    let grace_ms = pods.iter().map(|pod| pod.grace_period_ms()).max().unwrap_or(0);
+    let runs_on = !hold.overdue && pods.iter().any(|pod| !pod.spec.node_name.is_empty());
+    let before = |end_ms: u64| if runs_on { end_ms.saturating_sub(grace_ms) } else { 0 };
+    let of_hold = match is_preempted(hold) {
+        true => Some((before(hold.notice_ends_at_ms), PREEMPTED)),
+        false => run_stop_ms(hold, grace_ms).map(|at_ms| (at_ms, RUN_OVER)),
+    };
+    of_hold.into_iter().chain(budget_notice_ms.map(|end_ms| (before(end_ms), EXHAUSTED))).min()
+}
+
+/// The status of work that runs on during a notice.
+pub(super) fn notice_text(hold: &v1::Hold, budget_notice_ms: Option<u64>) -> Option<String> {
+    let preemption = is_preempted(hold).then_some((hold.notice_ends_at_ms, PREEMPTED));
+    let (end_ms, reason) = preemption.into_iter().chain(budget_notice_ms.map(|ms| (ms, EXHAUSTED))).min()?;
+    Some(format!("{reason}, with notice until {}", describe::utc(end_ms)))
+}
+
 /// When to stop pods so that they are gone at the end of a run time: a firm hold does not wait for them.
-pub(super) fn run_stop_ms(hold: &v1::Hold, grace_ms: u64) -> Option<u64> {
+fn run_stop_ms(hold: &v1::Hold, grace_ms: u64) -> Option<u64> {
     let run_ms = hold.ends_at_ms.checked_sub(hold.created_at_ms)?;
     Some(hold.ends_at_ms - grace_ms.saturating_add(STOP_SLACK_MS).min(run_ms / 2))
 }
@@ -65,7 +90,7 @@ pub(super) fn error_text(error: &Error) -> String {
     }
 }
 
-fn reasons(rejection: &v1::Rejection) -> String {
+pub(super) fn reasons(rejection: &v1::Rejection) -> String {
     describe::reasons(rejection).join("\n").replace("  ", " ")
 }
 
@@ -151,6 +176,9 @@ impl Holds<'_> {
         }
         if !response.no_reclaim_reason.is_empty() {
             lines.push(format!("it reclaims nothing: {}", response.no_reclaim_reason));
+        }
+        if response.estimated_start_ms != 0 {
+            lines.push(format!("it should start by {}", describe::utc(response.estimated_start_ms)));
         }
         Ok(Some(Explanation { position, reasons: lines.join("\n") }))
     }

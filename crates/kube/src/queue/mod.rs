@@ -13,10 +13,12 @@
 //! | `objects`, `lease` | a gang's objects on the API server; its record |
 //! | `holds`, `requests` | a gang's holds; its reservations |
 //! | `terms`, `demand` | a workload's priority, booking and GPU types; the amounts that its pods ask for |
+//! | `budget` | the budget of a deadline, and the notice after a budget is exhausted |
 //! | `blocked`, `ended` | gangs that cannot enter the queue; pods that have left |
 //! | `restore` | the stale waiters of a restored ledger |
 
 mod blocked;
+mod budget;
 pub(crate) mod demand;
 mod ended;
 mod gang;
@@ -42,12 +44,14 @@ use quorate_base::clock::{Clock as _, SystemClock};
 use serde_json::Value;
 
 use self::blocked::Blocked;
+use self::budget::Budgets;
 use self::demand::DemandResolver;
 use self::ended::EndedPods;
 use self::objects::check_access;
 use self::restore::Restore;
 use self::work_queue::GangWorkQueue;
 use crate::accounting::claims::Claims;
+use crate::accounting::nodes::NodeFollower;
 use crate::accounting::standby::Standbys;
 use crate::api::client::Api;
 use crate::common::error::Error;
@@ -84,7 +88,7 @@ pub(crate) struct QueueConfig {
 }
 
 impl QueueConfig {
-    /// The deadline of a new grant. Each timeout doubles the next, so a slow start succeeds in the end.
+    /// The deadline for the pods of a grant to be ready. Each timeout of a start doubles the next, so a slow start succeeds in the end.
     fn ready_by_ms(&self, timeouts: u32) -> Option<u64> {
         let timeout_ms = self.ready_timeout_ms.saturating_mul(2u64.saturating_pow(timeouts));
         (timeout_ms > 0).then(|| SystemClock.now_ms().saturating_add(timeout_ms))
@@ -100,6 +104,7 @@ pub(crate) struct Queue {
     pub catalog: Arc<Catalog>,
     pub claims: Arc<Claims>,
     pub standbys: Arc<Standbys>,
+    pub nodes: Arc<NodeFollower>,
     pub resolver: DemandResolver,
     pub metrics: Arc<Metrics>,
     pub actions: Actions,
@@ -113,6 +118,10 @@ pub(crate) struct Queue {
 }
 
 impl Queue {
+    fn budgets(&self) -> Budgets<'_> {
+        Budgets { client: &self.ledger.client, catalog: &self.catalog }
+    }
+
     /// Fails at the start, rather than hold back workloads that nothing could release.
     pub(crate) async fn check_setup(&self) -> Result<(), Error> {
         check_access(&self.api, self.kind, &self.config.namespace).await

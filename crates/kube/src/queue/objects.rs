@@ -115,8 +115,13 @@ impl Objects<'_> {
         kube::Api::namespaced_with(self.api.client(), &self.id.namespace, resource)
     }
 
-    /// The pods that count. One that is past its grace period may stay for ever, on a lost node.
+    /// The pods that count.
     pub(super) async fn pods(&self) -> Result<Vec<Object>, Error> {
+        Ok(self.live_and_lost_pods().await?.0)
+    }
+
+    /// A *lost* pod is past its grace period. It may stay for ever, on a node that is down.
+    pub(super) async fn live_and_lost_pods(&self) -> Result<(Vec<Object>, Vec<Object>), Error> {
         let pods = self.pods_with("status.phase!=Succeeded,status.phase!=Failed").await?;
         let (past, live): (Vec<_>, _) =
             pods.into_iter().partition(|pod| pod.grace_left().is_some_and(|left| left.is_zero()));
@@ -124,7 +129,7 @@ impl Objects<'_> {
         if let Some(left) = live.iter().filter_map(Object::grace_left).min() {
             self.work.schedule(self.id.clone(), left);
         }
-        Ok(live)
+        Ok((live, past))
     }
 
     pub(super) async fn pods_with(&self, fields: &str) -> Result<Vec<Object>, Error> {
@@ -147,8 +152,8 @@ impl Objects<'_> {
         }
     }
 
-    /// Replicas whose caches disagreed would revoke each other's grants.
-    pub(super) async fn scope(&self) -> Result<Option<String>, Error> {
+    /// The scope of the namespace, with its placeholder. Replicas whose caches disagreed would revoke each other's grants.
+    pub(super) async fn mapped_scope(&self) -> Result<Option<String>, Error> {
         self.api.scope_of(&self.id.namespace).await
     }
 
@@ -182,15 +187,25 @@ impl Objects<'_> {
     /// With its old `startTime` a suspended Job has an immutable template, and on Kubernetes 1.33 it cannot resume.
     /// Returns whether the Job has to be read again.
     pub(super) async fn clear_start_time(&self, job: &Metadata) -> Result<bool, Error> {
-        let patch = json!({ "metadata": { "resourceVersion": job.resource_version }, "status": { "startTime": null } });
+        self.patch_status(&JOBS, job, json!({ "startTime": null })).await
+    }
+
+    /// Does for a lost pod what its kubelet would have done.
+    pub(super) async fn mark_failed(&self, pod: &Object) -> Result<(), Error> {
+        self.patch_status(&PODS, &pod.metadata, json!({ "phase": "Failed" })).await.map(drop)
+    }
+
+    /// Returns false if the role lacks the permission. Most Jobs do without these patches.
+    async fn patch_status(&self, of: &Type, object: &Metadata, status: Value) -> Result<bool, Error> {
+        let patch = json!({ "metadata": { "resourceVersion": object.resource_version }, "status": status });
         match self
-            .api(&JOBS.resource())
-            .patch_status(&job.name, &PatchParams::default(), &Patch::Merge(patch))
+            .api(&of.resource())
+            .patch_status(&object.name, &PatchParams::default(), &Patch::Merge(patch))
             .await
         {
-            // A narrower role may lack the permission, and most Jobs resume without it.
             Err(kube::Error::Api(status)) if status.is_forbidden() => {
-                self.metrics.report("clear the start time of a Job", &kube::Error::Api(status).into());
+                self.metrics
+                    .report(&format!("change the status of a {}", of.kind), &kube::Error::Api(status).into());
                 Ok(false)
             }
             patched => took_effect(patched).map(|_| true),

@@ -1,7 +1,5 @@
 //! The reservations of a gang: one request with an alternative for each GPU type.
 
-use std::time::Duration;
-
 use quorate_base::reason;
 use quorate_client::v1::rejection::Reason;
 use quorate_client::{Client, v1};
@@ -17,8 +15,6 @@ use crate::model::usage::{Amounts, growth};
 
 /// A gang that has waited this long queues anew.
 const WAIT_MS: u64 = 365 * 24 * 3_600_000;
-/// An admitted gang goes on while the ledger is down.
-const BUDGET_TIMEOUT: Duration = Duration::from_secs(1);
 
 pub(super) enum EnqueueOutcome {
     Done,
@@ -169,26 +165,6 @@ impl Requests<'_> {
                 Ok(EnqueueOutcome::Done)
             }
             _ => Ok(EnqueueOutcome::KeySpent(None)),
-        }
-    }
-
-    /// Whether an exhausted or locked budget refuses further pods with these amounts.
-    pub(super) async fn lacks_budget(&self, scope: &str, amounts: Amounts) -> bool {
-        let checking = async {
-            let amounts = self.catalog.governed(self.client, scope, amounts).await?;
-            if !amounts.is_empty() {
-                Box::pin(self.client.check(self.holds.reservation(scope, &amounts))).await?;
-            }
-            Ok::<_, Error>(())
-        };
-        let Ok(Err(error)) = tokio::time::timeout(BUDGET_TIMEOUT, checking).await else { return false };
-        let is_budget = |resource: &str| !self.catalog.is_capacity(resource);
-        match error.reason() {
-            Some(Reason::Denied(denied)) => denied.blocking.iter().any(|it| is_budget(&it.resource)),
-            Some(Reason::Locked(locked)) => {
-                locked.locks.iter().flat_map(|it| &it.quota).any(|it| is_budget(&it.resource))
-            }
-            _ => false,
         }
     }
 }

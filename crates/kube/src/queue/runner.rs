@@ -18,7 +18,7 @@ use super::jobs::{Job, step_job};
 use super::objects::{JOBS, LEASES, PODS};
 use super::pods::step_pods;
 use super::work_queue::state_of;
-use super::{Queue, RECHECK, blocked, lease};
+use super::{Queue, RECHECK, blocked, budget, lease};
 use crate::api::cache::Cache;
 use crate::api::watch::Watches;
 use crate::common::RETRY;
@@ -62,6 +62,7 @@ impl Runner {
             Box::pin(work(queue)),
             Box::pin(poll_ledger(queue, self.report_interval)),
             Box::pin(blocked::recheck(queue, &self.cache)),
+            Box::pin(budget::poll(queue)),
             Box::pin(jobs),
             Box::pin(pods),
             Box::pin(records)

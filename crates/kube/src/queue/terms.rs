@@ -16,6 +16,8 @@ pub(super) struct Terms {
     /// In order of preference; empty for any.
     pub gpu_types: Vec<String>,
     pub run_ms: Option<u64>,
+    /// A Job's `activeDeadlineSeconds`, which its budget must cover.
+    pub deadline_ms: Option<u64>,
     /// Whether it is a service, for whose end no head should wait.
     pub is_lasting: bool,
 }
@@ -30,6 +32,7 @@ impl Terms {
             booking_id: booking(annotations)?,
             gpu_types: types.map(|name| name.trim().to_owned()).collect(),
             run_ms: None,
+            deadline_ms: None,
             is_lasting: false,
         };
         if terms.booking_id != 0 && (terms.priority != 0 || terms.is_preemptible) {

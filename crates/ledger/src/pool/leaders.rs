@@ -11,6 +11,9 @@ use crate::{ResourceId, ScopeId, Tree, rules};
 /// The combinations of resources that are told apart in a scope.
 const MAX_KINDS: usize = 64;
 
+/// The scopes of a team that are searched for a higher priority.
+const MAX_RIVALS: usize = 64;
+
 /// Sorted.
 pub(crate) type Resources = SmallVec<ResourceId, 4>;
 
@@ -32,16 +35,30 @@ impl Pool {
         self.contended_among(tree, waiter.home(), &resources_of(&waiter.demand(tree)))
     }
 
-    /// Whether a waiter of its scope has a higher priority in the same contest.
+    /// Whether a waiter of its scope, or of a team that shares priority, has a higher priority in the same contest.
     pub(crate) fn is_outranked(&self, tree: &Tree, waiter: &Waiter) -> bool {
+        let Some(team) = tree.priority_team(waiter.home()) else {
+            return self.is_outranked_at(tree, waiter, waiter.home());
+        };
+        let (mut scopes, mut next) = (vec![team], 0);
+        while let Some(&scope) = scopes.get(next) {
+            let ranks = self.order_at(scope).into_iter().flat_map(|node| &node.ranks);
+            let higher = ranks.take_while(|rank| rank.priority.0 > waiter.priority()).map(|rank| rank.lane);
+            scopes.extend(higher.filter(|lane| *lane != scope).take(MAX_RIVALS - scopes.len()));
+            next += 1;
+        }
+        scopes.into_iter().any(|scope| self.is_outranked_at(tree, waiter, scope))
+    }
+
+    fn is_outranked_at(&self, tree: &Tree, waiter: &Waiter, scope: ScopeId) -> bool {
         let is_higher = |turn: Option<&Turn>| turn.is_some_and(|turn| turn.priority.0 > waiter.priority());
-        let Some(node) = self.order_at(waiter.home()).filter(|node| is_higher(node.own.keys().next())) else {
+        let Some(node) = self.order_at(scope).filter(|node| is_higher(node.own.keys().next())) else {
             return false;
         };
         let contest = self.contest_of(tree, waiter);
         let mut higher = node.kinds.iter().take(MAX_KINDS).filter(|(_, turns)| is_higher(turns.first()));
         !self.has(rules::HEADS_BY_RESOURCE)
-            || higher.any(|(resources, _)| self.contended_among(tree, waiter.home(), resources) == contest)
+            || higher.any(|(resources, _)| self.contended_among(tree, scope, resources) == contest)
     }
 
     /// Adds the first of each top-priority class in a lane of a scope, in order, until there are `most`.

@@ -95,6 +95,8 @@ pub(crate) struct Turn {
 
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub(crate) struct Rank {
+    /// The top priority of its waiters where priority is shared, and otherwise 0.
+    pub(crate) priority: Reverse<i32>,
     pub(crate) share: I256,
     admitted: Revision,
     arrival: HoldId,
@@ -128,6 +130,7 @@ pub(crate) struct OrderNode {
     pub(crate) lane: Option<Lane>,
     listed: Option<(ScopeId, isize)>,
     basis: Vec<Basis>,
+    shares_priority: bool,
 }
 
 /// The facts of a quota that the shares below it depend on.
@@ -286,9 +289,9 @@ impl Pool {
                 + I256::new(average) * (HISTORY_WEIGHT * 10i128.pow(tree.resource(resource).decimals.into()));
             Some((borrowing << 40u32) / (I256::new(limit.max(1)) * sharing.weight_per_mille()))
         };
-        let arrival = self.order_at(lane).and_then(|node| match is_own {
-            true => node.own.keys().next().map(|turn| turn.id),
-            false => node.ranks.first().map(|rank| rank.arrival),
+        let first = self.order_at(lane).and_then(|node| match is_own {
+            true => node.own.keys().next().copied(),
+            false => node.ranks.first().map(|rank| Turn { priority: rank.priority, id: rank.arrival }),
         });
         let is_alone = is_own && past.is_none_or(|past| past.borrowing.is_empty());
         let mut resources: SmallVec<ResourceId, 8> = capacities(tree, lane).filter(|_| !is_alone).collect();
@@ -297,19 +300,30 @@ impl Pool {
         resources.sort_unstable();
         resources.dedup();
         Rank {
+            priority: first.map_or(Reverse(0), |turn| shared_priority(tree, scope, turn.priority)),
             share: resources.into_iter().filter(counts).filter_map(share).max().unwrap_or_default(),
             admitted: past.map_or(0, |past| past.admitted),
-            arrival: arrival.unwrap_or(HoldId::MAX),
+            arrival: first.map_or(HoldId::MAX, |turn| turn.id),
             lane,
         }
     }
 
-    /// Each scope above a waiter with the rank of the waiter's lane in it, from the root down.
-    pub(crate) fn ranks_of(&self, tree: &Tree, home: ScopeId) -> Vec<(ScopeId, Rank)> {
+    /// Each scope above a request with the rank that the request has in it, from the root down.
+    pub(crate) fn ranks_of(
+        &self,
+        tree: &Tree,
+        home: ScopeId,
+        priority: Reverse<i32>,
+    ) -> Vec<(ScopeId, Rank)> {
         let lanes = tree.path_up(home).filter_map(|lane| Some((lane.parent?, lane.id)));
         let mut ranks: Vec<_> = std::iter::once((home, home))
             .chain(lanes)
-            .map(|(scope, lane)| (scope, self.rank(tree, scope, lane)))
+            .map(|(scope, lane)| {
+                (
+                    scope,
+                    Rank { priority: shared_priority(tree, scope, priority), ..self.rank(tree, scope, lane) },
+                )
+            })
             .collect();
         ranks.reverse();
         ranks
@@ -322,8 +336,12 @@ impl Pool {
         if idle < 0 { -1 } else { guarantee.min(idle + self.load_at(tree, place, View::Kept)) }
     }
 
-    /// The lowest priority among a scope's own preemptible holds of the needed resources.
-    pub(crate) fn lowest_priority(&self, scope: ScopeId, needs: &[Need]) -> i32 {
+    /// The lowest priority among a scope's own preemptible holds of the needed resources. Where priority is shared, a
+    /// teammate may have any.
+    pub(crate) fn lowest_priority(&self, tree: &Tree, scope: ScopeId, needs: &[Need]) -> i32 {
+        if tree.priority_team(scope).is_some() {
+            return i32::MIN;
+        }
         let units = needs.iter().flat_map(|need| &need.units);
         let victims = units.filter_map(|&(resource, _)| self.next_victim((scope, resource), None));
         victims.map(|victim| victim.priority).min().unwrap_or(i32::MAX)
@@ -341,16 +359,19 @@ impl Pool {
         let Some(node) = self.order.get(&scope) else { return };
         let own_lane = node.own.keys().next().map(|Turn { priority, .. }| {
             let needs = node.own_needs.least();
-            let may_preempt = priority.0 > self.lowest_priority(scope, &needs);
+            let may_preempt = priority.0 > self.lowest_priority(tree, scope, &needs);
             Lane { rank: self.rank(tree, scope, scope), needs, may_preempt }
         });
         let parent = tree.find_scope(scope).and_then(|scope| scope.parent);
-        let basis = self.basis(tree, scope);
-        if basis != node.basis || parent != node.listed.map(|listed| listed.0) {
+        let (basis, shares_priority) = (self.basis(tree, scope), tree.shares_priority(scope));
+        if basis != node.basis
+            || shares_priority != node.shares_priority
+            || parent != node.listed.map(|listed| listed.0)
+        {
             self.invalidate_ranks_below(scope);
         }
         let node = self.order.entry(scope).or_default();
-        node.basis = basis;
+        (node.basis, node.shares_priority) = (basis, shares_priority);
         if node.own_lane != own_lane {
             let old = node.own_lane.take();
             node.list(old.as_ref(), -1);
@@ -422,7 +443,7 @@ impl Pool {
         let classes: Vec<_> = self
             .firsts(root)
             .filter(|first| !first.is_claimant())
-            .map(|first| (first, self.ranks_of(tree, first.home())))
+            .map(|first| (first, self.ranks_of(tree, first.home(), first.turn().priority)))
             .collect();
         let mut order = Vec::new();
         for (first, ranks) in &classes {
@@ -439,6 +460,11 @@ impl Pool {
         order.sort();
         self.claimants(root).map(|waiter| waiter.id).chain(order.into_iter().map(|(.., id)| id)).collect()
     }
+}
+
+/// A priority as it counts among the lanes of a scope.
+fn shared_priority(tree: &Tree, scope: ScopeId, priority: Reverse<i32>) -> Reverse<i32> {
+    if priority.0 != 0 && tree.priority_team(scope).is_some() { priority } else { Reverse(0) }
 }
 
 pub(crate) fn capacities(tree: &Tree, scope: ScopeId) -> impl Iterator<Item = ResourceId> {

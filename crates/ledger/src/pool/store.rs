@@ -171,7 +171,11 @@ impl Pool {
         let lent = self.resources_at(root).filter(|place| self.load_at(tree, *place, View::Lent) > 0);
         let set =
             lent.filter_map(|place| tree.set_notice((scope, place.1))).chain(of_teams.map(|(key, _)| key.1));
-        set.fold(tree.notice_at(scope, &[resource], &[]), u64::max)
+        // A hold that was just granted keeps its room for its minimum run time.
+        let quotas =
+            tree.path_up(scope).flat_map(|above| above.accounts()).filter_map(|it| it.quota.as_ref());
+        let min_runs = quotas.filter_map(|quota| quota.policy.sharing().min_run_ms);
+        set.chain(min_runs).fold(tree.notice_at(scope, &[resource], &[]), u64::max)
     }
 
     /// In the order of their claims.
@@ -389,11 +393,6 @@ impl Pool {
     /// Of all trees.
     pub(crate) fn preemptible_holds(&self) -> impl Iterator<Item = HoldId> {
         self.preemptible.keys().copied()
-    }
-
-    /// The preemptible holds of all trees that were admitted after a revision.
-    pub(crate) fn guests(&self, after: Revision) -> impl Iterator<Item = HoldId> {
-        self.preemptible.iter().filter(move |(_, terms)| terms.seniority > after).map(|(id, _)| *id)
     }
 
     /// All live holds with a notice.

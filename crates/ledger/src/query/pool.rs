@@ -115,7 +115,7 @@ impl State {
                 name(it)
             ),
             NoReclaim::NoGuarantee(it) => format!(
-                "no guarantee of its own scope covers the {} that it lacks, and priority counts only within one scope",
+                "no guarantee of its own scope covers the {} that it lacks, and priority counts only within one scope unless its team has --shared-priority",
                 name(it)
             ),
             NoReclaim::OverGuarantee(it) => {

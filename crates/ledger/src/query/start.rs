@@ -3,11 +3,11 @@
 use std::collections::{BTreeMap, BTreeSet};
 
 use crate::decide::Context;
-use crate::decide::pool::reclaim::{self, NoReclaim};
+use crate::decide::pool::reclaim::{self, DECISION_STEPS, NoReclaim, Situation, notice};
 use crate::decide::pool::{cuts, firm, heads, queue};
 use crate::pool::{BookedWindow, Demand, Loads, View, Waiter, overlapping};
 use crate::value::Window;
-use crate::{HoldId, HoldLine, LogTime, Place, State, rules};
+use crate::{HoldId, LogTime, Place, State, rules};
 
 /// An estimate tells of the holds of others, so it is rounded up to this. That of a claimant tells only of a notice.
 const GRAIN_MS: u64 = 300_000;
@@ -24,6 +24,10 @@ struct Outlook<'a> {
     cx: Context<'a>,
     all: Loads<'a>,
     firm: Loads<'a>,
+    /// `all` without the holds that have a notice.
+    staying: Loads<'a>,
+    /// The holds that have ended or have a notice, and the claimants.
+    gone: BTreeSet<HoldId>,
     jobs: BTreeMap<HoldId, Job>,
     /// 0 stands for the present, and for the end of a booked window.
     ends: BTreeSet<(LogTime, HoldId)>,
@@ -33,10 +37,7 @@ struct Outlook<'a> {
 /// A hold that will end, or could be preempted.
 struct Job {
     demand: Demand,
-    /// `None` for a firm one.
-    priority: Option<i32>,
-    notice_ms: u64,
-    has_notice: bool,
+    is_firm: bool,
 }
 
 impl State {
@@ -97,26 +98,23 @@ impl<'a> Outlook<'a> {
         }
         let mut ends: BTreeMap<_, _> =
             state.pool.run_ends(root, 0).take(MAX_ENDS).map(|(time, id)| (id, time)).collect();
-        if waiter.is_head() {
-            let guests = state.pool.guests(waiter.seniority).filter_map(live);
-            let borrows = |line: Place| {
-                state.taken_at(line) > state.sharing_at(line).guaranteed() || line.0 == waiter.home()
-            };
-            let leaving = guests.filter(|it| state.demand(&it.lines).iter().any(|(line, _)| borrows(*line)));
-            ends.extend(leaving.map(|it| (it.id, cx.now.saturating_add(state.tree.notice_of(&it.lines)))));
-        }
         ends.extend(state.pool.notices(root).filter(|(_, it)| !it.is_overdue).map(|(id, it)| (id, it.until)));
         let jobs = ends.keys().filter_map(|id| live(*id)).chain(preemptible).map(|hold| {
-            let terms = state.preemptible(hold.id);
-            let job = Job::new(state, &hold.lines, terms.map(|it| it.priority));
-            (hold.id, Job { has_notice: terms.is_some_and(|it| it.notice.is_some()), ..job })
+            (
+                hold.id,
+                Job { demand: state.demand(&hold.lines), is_firm: state.preemptible(hold.id).is_none() },
+            )
         });
+        let leaving = || state.pool.notices(root).map(|(id, _)| id);
         let windows = state.bookings.timelines_at(root).flat_map(|it| it.windows.keys().take(MAX_ENDS));
         let others = windows.map(|window| (0, window.end)).chain([(0, cx.now)]);
         Some(Self {
             cx,
             all: state.loads(View::Current),
             firm: state.loads(View::Firm),
+            staying: leaving()
+                .fold(state.loads(View::Current), |loads, id| loads.with(&state.demand_of(id), -1)),
+            gone: leaving().chain(state.pool.claimants(root).map(|it| it.id)).collect(),
             jobs: jobs.collect(),
             visits: 0,
             ends: ends.into_iter().chain(others).map(|(id, time)| (time.max(cx.now), id)).collect(),
@@ -124,11 +122,15 @@ impl<'a> Outlook<'a> {
     }
 
     fn advance(&mut self) -> Option<LogTime> {
+        let state = self.cx.state;
         let &(time, _) = self.ends.first().filter(|_| self.visits < MAX_VISITS)?;
         while self.ends.first().is_some_and(|(next, _)| *next == time) {
-            if let Some(job) = self.ends.pop_first().and_then(|(_, id)| self.jobs.remove(&id)) {
+            if let Some((id, job)) = self.ends.pop_first().and_then(|(_, id)| self.jobs.remove_entry(&id)) {
                 self.all.add_all(&job.demand, -1);
-                self.firm.add_all(&job.demand, -i128::from(job.priority.is_none()));
+                self.firm.add_all(&job.demand, -i128::from(job.is_firm));
+                if self.gone.insert(id) || state.waiter(id).is_some() {
+                    self.staying.add_all(&job.demand, -1);
+                }
             }
         }
         Some(time)
@@ -172,9 +174,9 @@ impl<'a> Outlook<'a> {
         {
             return false;
         }
-        let job = Job::new(state, &waiter.lines, (!waiter.is_firm()).then(|| waiter.priority()));
-        let job = Job { demand: waiter.demand(&state.tree), ..job };
+        let job = Job { demand: waiter.demand(&state.tree), is_firm: waiter.is_firm() };
         self.all.add_all(&job.demand, 1);
+        self.staying.add_all(&job.demand, 1);
         self.firm.add_all(&job.demand, (waiter.is_firm() && !waiter.is_claimant()).into());
         self.jobs.insert(waiter.id, job);
         let [_, end] = waiter.ends(&state.tree, time);
@@ -182,77 +184,39 @@ impl<'a> Outlook<'a> {
         true
     }
 
-    /// Gives notice to the newest holds that a waiter may preempt, if they make its room.
+    /// Gives notice to the victims that the scheduler would choose for a waiter, and says whether there are any.
     fn reclaim(&mut self, waiter: &Waiter, time: LogTime, [claimed, head]: &[Demand; 2]) -> bool {
         let (state, demand) = (self.cx.state, waiter.demand(&self.cx.state.tree));
-        let with = self.all.clone().with(&demand, 1);
+        if !self.may_preempt(waiter, &demand, time) || !self.passes_firm_formula(waiter, time, head) {
+            return false;
+        }
+        let places: Vec<_> = state.spread(&demand).into_keys().collect();
+        let open = booked(state, &places, time, time.saturating_add(1));
+        let loads = self.staying.clone().with(claimed, 1).with(&open, 1);
+        let situation = Situation { cx: self.cx, waiter, openings: &[], loads, time, gone: &self.gone };
+        self.visits += DECISION_STEPS;
+        let victims = situation.victims(None, &mut self.visits).unwrap_or_default();
+        for hold in victims.iter().filter_map(|victim| state.live_hold(victim.id)) {
+            self.gone.insert(hold.id);
+            self.staying.add_all(&state.demand(&hold.lines), -1);
+            self.ends.insert((notice::end(state, &hold.lines, hold.created_at, time), hold.id));
+        }
+        !victims.is_empty()
+    }
+
+    /// Spares the search for most waiters of a long queue, which have no right to any victim.
+    fn may_preempt(&self, waiter: &Waiter, demand: &Demand, time: LogTime) -> bool {
+        let (state, with) = (self.cx.state, self.staying.clone().with(demand, 1));
         let is_covered = |place: Place| with.at(place) <= state.sharing_at(place).guaranteed();
         let short = self.short(waiter, self.all.clone(), time);
         let mut lacking = demand.iter().filter(|(line, _)| short.iter().any(|it| it.1 == line.1));
-        let may_have_right =
-            short.is_empty() || lacking.any(|(line, _)| state.places_up(*line).any(is_covered));
-        let may_outrank = || {
-            demand.iter().any(|(line, _)| {
-                state.pool.next_victim(*line, None).is_some_and(|it| it.priority < waiter.priority())
-            })
+        let outranks = |line: Place| {
+            state.pool.next_victim(line, None).is_some_and(|it| it.priority < waiter.priority())
         };
-        if !may_have_right && !may_outrank() {
-            return false;
-        }
-        self.visits += self.jobs.len();
-        let leaving = self.jobs.values().filter(|job| job.has_notice);
-        let mut loads =
-            leaving.fold(self.all.clone().with(claimed, 1), |loads, job| loads.with(&job.demand, -1));
-        let mut short = self.short(waiter, loads.clone(), time);
-        if short.is_empty() || !self.passes_firm_formula(waiter, time, head) {
-            return false;
-        }
-        let with = loads.clone().with(&demand, 1);
-        let is_within = |place: Place| with.at(place) <= state.sharing_at(place).guaranteed();
-        let contested = demand
-            .iter()
-            .map(|(line, _)| *line)
-            .filter(|line| state.is_shared(*line) && short.iter().any(|it| it.1 == line.1));
-        // The outermost scope whose guarantee covers each contested line.
-        let sides: Option<Vec<_>> =
-            contested.map(|line| state.places_up(line).filter(|it| is_within(*it)).last()).collect();
-        let mut victims = Vec::new();
-        for (id, job) in self.jobs.iter().rev().filter(|(_, job)| job.priority.is_some() && !job.has_notice) {
-            let may_preempt = |&(line, _): &(Place, i128)| {
-                let borrows_beside = |side: &Place| {
-                    let mut own_side = state.places_up(line).take_while(|it| !state.is_below(*side, *it));
-                    let is_sibling =
-                        state.scope(side.0).parent.is_some_and(|it| state.is_below(line, (it, side.1)));
-                    is_sibling
-                        && !state.is_below(line, *side)
-                        && own_side.all(|it| loads.at(it) > state.sharing_at(it).guaranteed())
-                };
-                short.iter().any(|it| state.is_below(line, *it))
-                    && (sides.iter().flatten().any(borrows_beside)
-                        || line.0 == waiter.home() && job.priority < Some(waiter.priority()))
-            };
-            if job.demand.iter().any(may_preempt) {
-                loads.add_all(&job.demand, -1);
-                victims.push(*id);
-                short = self.short(waiter, loads.clone(), time);
-            }
-        }
-        for (id, job) in self.jobs.iter_mut().filter(|(id, _)| short.is_empty() && victims.contains(id)) {
-            job.has_notice = true;
-            self.ends.insert((time.saturating_add(job.notice_ms), *id));
-        }
         short.is_empty()
-    }
-}
-
-impl Job {
-    fn new(state: &State, lines: &[HoldLine], priority: Option<i32>) -> Self {
-        Self {
-            demand: state.demand(lines),
-            priority,
-            notice_ms: state.tree.notice_of(lines),
-            has_notice: false,
-        }
+            || waiter.is_head()
+            || state.tree.priority_team(waiter.home()).is_some()
+            || lacking.any(|(line, _)| outranks(*line) || state.places_up(*line).any(is_covered))
     }
 }
 

@@ -164,7 +164,9 @@ impl Policy {
         let mut timing = self.timing().clone();
         let mut pacing = self.pacing().clone();
         let from = new.terms();
-        for field in fields {
+        let is_whole = PolicyField::whole_mask().all(|(field, _)| fields.contains(&field));
+        let newer = if is_whole { &PolicyField::NEWER[..] } else { &[] };
+        for field in fields.iter().chain(newer.iter().map(|(field, _)| field)) {
             match field {
                 PolicyField::Limit => limit = new.limit,
                 PolicyField::Soft => terms.soft = from.soft,
@@ -186,6 +188,8 @@ impl Policy {
                 PolicyField::Notice => pacing.sharing.notice_ms = new.sharing().notice_ms,
                 PolicyField::MaxRun => pacing.sharing.max_run_ms = new.sharing().max_run_ms,
                 PolicyField::HalfLife => pacing.sharing.half_life_ms = new.sharing().half_life_ms,
+                PolicyField::MinRun => pacing.sharing.min_run_ms = new.sharing().min_run_ms,
+                PolicyField::SharedPriority => pacing.sharing.shared_priority = new.sharing().shared_priority,
                 PolicyField::AutoApprove => pacing.auto_approve = new.pacing().auto_approve,
                 PolicyField::Cap(name) => pacing.set_cap(name, new.pacing().named_cap(name)),
                 _ => timing.take(field, new.timing()),
@@ -259,6 +263,8 @@ pub enum PolicyField {
     MaxRun,
     HalfLife,
     AutoApprove,
+    MinRun,
+    SharedPriority,
     /// One cap or label cap.
     Cap(Box<CapName>),
 }
@@ -314,8 +320,18 @@ impl PolicyField {
         (Self::Autoscale, "autoscale"),
     ];
 
+    /// The fields that need cluster version 17.
+    pub const NEWER: [(Self, &str); 2] =
+        [(Self::MinRun, "min_run_ms"), (Self::SharedPriority, "shared_priority")];
+
     /// Every field but the single caps, with its name in the protocol.
     pub fn named() -> impl Iterator<Item = (Self, &'static str)> {
+        Self::whole_mask().chain(Self::NEWER)
+    }
+
+    /// The mask that replaces a whole policy. It also clears the newer fields, which an older cluster would refuse
+    /// to see named.
+    pub fn whole_mask() -> impl Iterator<Item = (Self, &'static str)> {
         Self::WITH_TIMING.into_iter().chain([
             (Self::Caps, "caps"),
             (Self::RateRefund, "rate_refund"),

@@ -25,6 +25,10 @@ pub struct Sharing<A> {
     pub max_run_ms: Option<u64>,
     /// Of the fair share below the scope; inherited when absent.
     pub half_life_ms: Option<u64>,
+    /// Of a pool: no notice ends sooner after the grant of its victim.
+    pub min_run_ms: Option<u64>,
+    /// Whether priority counts across all scopes at and below this one.
+    pub shared_priority: bool,
 }
 
 impl<A> Sharing<A> {
@@ -35,6 +39,8 @@ impl<A> Sharing<A> {
         notice_ms: None,
         max_run_ms: None,
         half_life_ms: None,
+        min_run_ms: None,
+        shared_priority: false,
     };
 
     /// The name of the first field that is set.
@@ -46,6 +52,8 @@ impl<A> Sharing<A> {
             ("notice_ms", self.notice_ms.is_some()),
             ("max_run_ms", self.max_run_ms.is_some()),
             ("half_life_ms", self.half_life_ms.is_some()),
+            ("min_run_ms", self.min_run_ms.is_some()),
+            ("shared_priority", self.shared_priority),
         ];
         fields.into_iter().find(|(_, is_set)| *is_set).map(|(name, _)| name)
     }
@@ -58,6 +66,8 @@ impl<A> Sharing<A> {
             notice_ms: self.notice_ms,
             max_run_ms: self.max_run_ms,
             half_life_ms: self.half_life_ms,
+            min_run_ms: self.min_run_ms,
+            shared_priority: self.shared_priority,
         })
     }
 
@@ -74,7 +84,12 @@ impl<A> Sharing<A> {
         if self.notice_ms.is_some_and(|notice| notice > MAX_DURATION_MS) {
             return Err(Malformed::new(format!("{prefix}notice_ms"), "is over 100 years"));
         }
-        for (field, span) in [("max_run_ms", self.max_run_ms), ("half_life_ms", self.half_life_ms)] {
+        let spans = [
+            ("max_run_ms", self.max_run_ms),
+            ("half_life_ms", self.half_life_ms),
+            ("min_run_ms", self.min_run_ms),
+        ];
+        for (field, span) in spans {
             if span.is_some_and(|span| !(1..=MAX_DURATION_MS).contains(&span)) {
                 return Err(Malformed::new(format!("{prefix}{field}"), "is not from 1 ms to 100 years"));
             }
@@ -152,6 +167,22 @@ impl Tree {
     pub(crate) fn half_life_below(&self, (scope, resource): Place) -> u64 {
         let set = self.path_up(scope).find_map(|above| self.sharing_at((above.id, resource)).half_life_ms);
         set.unwrap_or(DEFAULT_HALF_LIFE_MS)
+    }
+
+    /// Whether a quota of this scope itself sets `shared_priority`. It then applies to every resource.
+    pub(crate) fn shares_priority(&self, scope: ScopeId) -> bool {
+        let mut quotas = self.accounts(scope).iter().filter_map(|account| account.quota.as_ref());
+        quotas.any(|quota| quota.policy.sharing().shared_priority)
+    }
+
+    /// The topmost scope at or above this one that shares priority.
+    pub(crate) fn priority_team(&self, scope: ScopeId) -> Option<ScopeId> {
+        self.path_up(scope).map(|above| above.id).filter(|above| self.shares_priority(*above)).last()
+    }
+
+    /// Whether the priorities of two scopes are compared with each other.
+    pub(crate) fn compares_priorities(&self, one: ScopeId, other: ScopeId) -> bool {
+        one == other || self.priority_team(one).is_some_and(|team| self.is_within(other, team))
     }
 
     /// The nearest notice at or above a place.

@@ -182,3 +182,7 @@ pub(crate) const PRICED_TIERS: Since = Since(17);
 pub(crate) const UPGRADED_DECIMALS: Since = Since(17);
 /// A change of `cost_usd` wakes the queue even without prices, because a waiter may report its cost.
 pub(crate) const COST_WAKES_WAITERS: Since = Since(17);
+/// A reclaim takes smaller victims in place of those that would free several times its shortfall.
+pub(crate) const SMALL_VICTIMS: Since = Since(17);
+/// A scheduled cut of a guarantee cannot be cancelled while a booking needs it.
+pub(crate) const BOOKED_CUTS: Since = Since(17);

@@ -90,7 +90,8 @@
 //! overcommit= enforcement=enforce|warn|shadow|off on_reduce=refuse|freeze|drain default_ttl=
 //! max_ttl= allow_transfer=true|false period= anchor= tz= rollover= carry_overage=true|false auto_approve=AMOUNT[/DURATION]
 //! caps="AMOUNT/WINDOW,…" label_caps="AMOUNT/WINDOW,KEY=VALUE;…" rate_refund=true|false guarantee= lend= weight= notice=
-//! max_run= half_life= rate=AMOUNT/DURATION rate_burst= count_denials=true|false autoscale=MIN..MAX`, the last with
+//! max_run= min_run= shared_priority=true|false half_life=
+//! rate=AMOUNT/DURATION rate_burst= count_denials=true|false autoscale=MIN..MAX`, the last with
 //! `up= down= for= step= cooldown= shadow=true`; `patch` changes what it names and takes
 //! `none`. With `force`, a change of a limit may break bookings. A LINE is
 //! `PATH@RESOURCE=AMOUNT [min=AMOUNT] [if_sequence=N]`. A DURATION is like `1h30m` (`d h m s ms`);
@@ -371,6 +372,10 @@ scripts! {
     prices_that_one_request_could_match_are_rejected: "price_ties",
     a_line_of_zero_can_be_committed: "zero_lines",
     the_unused_part_of_a_hold_returns_its_tokens: "rate_refunds",
+    priority_can_count_across_the_users_of_a_team: "shared_priority",
+    a_victim_gets_its_minimum_run_time: "min_run",
+    a_reclaim_takes_no_far_larger_victim_than_it_needs: "victim_size",
+    a_cut_that_a_booking_needs_cannot_be_cancelled: "cancelled_cut",
     a_cap_is_a_further_window: "caps",
     a_label_cap_counts_one_label_or_each_value: "label_caps",
     a_call_overdraws_if_its_minimum_fits_and_the_next_one_waits: "overdraft",

@@ -22,7 +22,7 @@ use super::{Result, parse_access, parse_automation, parse_time};
 pub type Made<T> = std::result::Result<T, Malformed>;
 
 /// The keys of terms of a policy, with the fields they are.
-const TERMS: [(&str, PolicyField); 29] = [
+const TERMS: [(&str, PolicyField); 31] = [
     ("soft", PolicyField::Soft),
     ("grace", PolicyField::Grace),
     ("burst", PolicyField::Burst),
@@ -51,6 +51,8 @@ const TERMS: [(&str, PolicyField); 29] = [
     ("notice", PolicyField::Notice),
     ("max_run", PolicyField::MaxRun),
     ("half_life", PolicyField::HalfLife),
+    ("min_run", PolicyField::MinRun),
+    ("shared_priority", PolicyField::SharedPriority),
     ("auto_approve", PolicyField::AutoApprove),
 ];
 

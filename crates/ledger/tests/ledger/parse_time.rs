@@ -84,6 +84,8 @@ pub fn pacing(arguments: &Arguments) -> Result<Pacing<Decimal>> {
             notice_ms: said("notice").map(duration).transpose()?,
             max_run_ms: said("max_run").map(duration).transpose()?,
             half_life_ms: said("half_life").map(duration).transpose()?,
+            min_run_ms: said("min_run").map(duration).transpose()?,
+            shared_priority: arguments.key("shared_priority") == Some("true"),
         },
     })
 }

@@ -117,6 +117,7 @@ fn of_policy(NewPolicy { timing, pacing, .. }: &NewPolicy) -> Version {
         (14, !pacing.is_empty()),
         (15, !pacing.label_caps.is_empty() || pacing.auto_approve.is_some()),
         (15, pacing.sharing.max_run_ms.or(pacing.sharing.half_life_ms).is_some()),
+        (17, pacing.sharing.min_run_ms.is_some() || pacing.sharing.shared_priority),
     ])
 }
 

@@ -68,6 +68,14 @@ fn check(field: &FieldDescriptor, since: Since, bodies: &mut Bodies) -> Option<S
         }));
     } else if nested(field).is_some_and(|nested| needs_check(&nested, since, bodies)) {
         checks += "newest = newest.max(value.newest_field());";
+    } else if name == "update_mask"
+        && let Some(policy) = message.get_field_by_name("policy").as_ref().and_then(nested)
+    {
+        // A mask clears a field by naming it without a value.
+        checks.extend(policy.fields().filter_map(|masked| {
+            let raised = raise(&format!("{}.{}", policy.name(), masked.name()), &masked.options())?;
+            Some(format!("if value.paths.iter().any(|path| path == {:?}) {{ {raised} }}", masked.name()))
+        }));
     }
     let values = if let Some(oneof) = field.containing_oneof().filter(|oneof| !oneof.is_synthetic()) {
         let variant = format!("{}::{}::{}", rust_module(message), camel_case(oneof.name()), camel_case(name));

@@ -20,14 +20,13 @@ rules:
   - apiGroups: [apps]
     resources: [deployments, replicasets, statefulsets]
     verbs: [get]
-  # A pod that selects no GPU type counts under that of its node, and is given a type that has a usable node.
+  # For the GPU type of a pod that selects none, and for --follow-nodes.
   - apiGroups: [""]
     resources: [nodes]
-    verbs: [get, list]
-  # Preemptible pods get the class quorate-preemptible, if it exists.
+    verbs: [get, list, watch]
+  # A queued Job has the priority of its class. Preemptible pods get the class quorate-preemptible, if it exists.
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses]
-    resourceNames: [quorate-preemptible]
     verbs: [get]
   {{- range $webhook.count }}
   - apiGroups: [{{ splitList "." . | rest | join "." | quote }}]
@@ -62,7 +61,7 @@ webhooks:
         resources: [{{ splitList "." . | first | quote }}]
         scope: Namespaced
       {{- end }}
-  # Only warns the author of a workload of devices that no quota counts.
+  # Tells the author of a workload what its pods would meet.
   {{- include "quorate.webhook" (list $ "owner.quota.quorate.io" "/warn") | replace "Policy: Fail" "Policy: Ignore" }}
     sideEffects: None
     rules:
@@ -76,6 +75,33 @@ webhooks:
         operations: [CREATE]
         resources: [jobs, jobsets, rayjobs, rayclusters, pytorchjobs, mpijobs]
         scope: Namespaced
+{{- if $webhook.submitters }}
+---
+apiVersion: admissionregistration.k8s.io/v1
+kind: MutatingWebhookConfiguration
+{{ include "quorate.registration" (list $ "kube-submitters") }}
+webhooks:
+  {{- include "quorate.webhook" (list $ "submitter.quorate.io" "/stamp") }}
+    sideEffects: None
+    reinvocationPolicy: IfNeeded
+    # A workload can be scaled or deleted while the webhook is down.
+    matchConditions:
+      - name: new-template
+        expression: >-
+          request.operation == 'CREATE' || (has(object.spec.jobTemplate)
+          ? object.spec.jobTemplate != oldObject.spec.jobTemplate : object.spec.template != oldObject.spec.template)
+    rules:
+      - apiGroups: [""]
+        apiVersions: [v1]
+        operations: [CREATE]
+        resources: [pods]
+        scope: Namespaced
+      - apiGroups: ["", apps, batch]
+        apiVersions: [v1]
+        operations: [CREATE, UPDATE]
+        resources: [jobs, cronjobs, deployments, replicasets, statefulsets, daemonsets, replicationcontrollers]
+        scope: Namespaced
+{{- end }}
 {{- if or $webhook.gpuTypes (contains "gpu_types" $webhook.config) }}
 ---
 apiVersion: admissionregistration.k8s.io/v1

@@ -107,8 +107,11 @@ spec:
             {{- range $webhook.count }}
             - --count={{ . }}
             {{- end }}
-            {{- if eq ($webhook.missingRequests | default "warn") "refuse" }}
-            - --missing-requests=refuse
+            {{- with $webhook.missingRequests }}
+            - --missing-requests={{ . }}
+            {{- end }}
+            {{- with $webhook.followNodes }}
+            - {{ print "--follow-nodes=" . | quote }}
             {{- end }}
             {{- if $webhook.queueJobs }}
             - --queue-jobs={{ .Release.Namespace }}

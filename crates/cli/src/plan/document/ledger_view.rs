@@ -295,6 +295,8 @@ fn inherit_settings(
         notice_ms,
         max_run_ms,
         half_life_ms,
+        min_run_ms,
+        shared_priority,
         auto_approve,
         tz_rule: _,
         cap_changes: _,
@@ -328,6 +330,8 @@ fn inherit_settings(
     keep(&mut policy.notice_ms, notice_ms, has(27));
     keep(&mut policy.max_run_ms, max_run_ms, has(29));
     keep(&mut policy.half_life_ms, half_life_ms, has(30));
+    keep(&mut policy.min_run_ms, min_run_ms, has(33));
+    keep(&mut policy.shared_priority, shared_priority, has(34));
     keep(&mut policy.auto_approve, auto_approve, has(31));
     match (&mut policy.autoscale, autoscale) {
         (Some(settings), Some(present)) => inherit_autoscale(settings, *present, of_autoscale),

@@ -18,7 +18,7 @@ use rust_decimal::Decimal;
 use crate::args::values;
 
 /// The first three are required; the others are fields of a policy.
-const COLUMNS: [&str; 39] = [
+const COLUMNS: [&str; 41] = [
     "scope",
     "resource",
     "limit",
@@ -56,6 +56,8 @@ const COLUMNS: [&str; 39] = [
     "notice",
     "max_run",
     "half_life",
+    "min_run",
+    "shared_priority",
     "auto_approve",
     "auto_approve_for",
 ];
@@ -468,7 +470,7 @@ fn doubt(cell: &str, missing: &[&'static str]) -> Option<Doubt> {
         name,
         match name {
             "rate" | "caps" => |cell| is_amount(cell) && cell.matches('/').count() != 2 && cell.contains('/'),
-            "grace" | "notice" | "max_run" | "half_life" => |cell| duration::parse(cell).is_ok(),
+            "grace" | "notice" | "max_run" | "min_run" | "half_life" => |cell| duration::parse(cell).is_ok(),
             "anchor" => |cell| is_future(cell).is_some(),
             "tz" => |cell| jiff::tz::TimeZone::get(cell).is_ok(),
             _ if AMOUNTS.contains(&name) => is_amount,

@@ -14,7 +14,7 @@ use crate::render::policy::limit_text;
 const MS: &str = "_ms";
 
 /// Fields that are lengths of time, without that end. Others that have it are points in time.
-const SPANS: [&str; 16] = [
+const SPANS: [&str; 17] = [
     "lapse_after",
     "grace",
     "max_burst",
@@ -27,6 +27,7 @@ const SPANS: [&str; 16] = [
     "notice",
     "wait",
     "max_run",
+    "min_run",
     "overlap",
     "half_life",
     "run",
@@ -82,7 +83,7 @@ pub(super) fn span_name(field: &FieldDescriptor) -> Option<&str> {
 pub(super) fn span(field: &FieldDescriptor, text: &str) -> Result<Option<u64>, String> {
     match field.name() {
         NOTICE => values::notice(text),
-        "max_run_ms" | "half_life_ms" if text.eq_ignore_ascii_case("none") => Ok(None),
+        "max_run_ms" | "min_run_ms" | "half_life_ms" if text.eq_ignore_ascii_case("none") => Ok(None),
         _ => times::span(text).map(Some),
     }
 }

@@ -250,7 +250,7 @@ impl SetArgs {
         };
         if replace {
             // Without a mask the label caps would stay.
-            paths = PolicyField::named().map(|(_, name)| name.to_owned()).collect();
+            paths = PolicyField::whole_mask().map(|(_, name)| name.to_owned()).collect();
             list_caps(&mut policy);
             policy.autoscale = autoscale.over(None)?.map(Box::new);
         }

@@ -49,14 +49,20 @@ impl JobApi<'_> {
 
     pub(super) async fn adopt(&self, job: &Job) -> Result<bool, Error> {
         let marks = json!({ "labels": { JOB_UID: self.id.uid }, "annotations": { JOB_NAME: self.id.name } });
-        // Otherwise a replacement would ask for a slot while the terminating pod still has it.
-        let spec = json!({ "podReplacementPolicy": "Failed", "template": { "metadata": marks } });
-        self.patch_job(job, json!({ "spec": spec })).await
+        self.patch_job(job, json!({ "spec": { "template": { "metadata": marks } } })).await
     }
 
     /// Shows the state, and suspends or resumes the Job to match it. After a conflict the watch brings the Job back.
     pub(super) async fn set_state(&self, job: &Job, state: State, detail: &str) -> Result<(), Error> {
-        let suspend = state != State::Admitted;
+        self.show(job, state, detail, state != State::Admitted).await
+    }
+
+    /// A Job runs on during its notice.
+    pub(super) async fn show_notice(&self, job: &Job, detail: &str) -> Result<(), Error> {
+        self.show(job, State::Stopping, detail, job.spec.suspend).await
+    }
+
+    async fn show(&self, job: &Job, state: State, detail: &str, suspend: bool) -> Result<(), Error> {
         let (status, shown) = (state.status(detail), job.metadata.annotations.get(STATUS));
         let is_labelled = job.metadata.labels.contains_key(SUSPENDED);
         if job.spec.suspend == suspend && is_labelled == suspend && shown == Some(&status) {

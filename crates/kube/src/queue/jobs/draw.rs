@@ -10,7 +10,9 @@ use tokio::time::{Instant, sleep_until};
 use super::record::{Grant, Record, Slots};
 use crate::common::error::Error;
 use crate::model::object::{Object, Reference};
+use crate::model::scope;
 use crate::model::usage::{self, Amounts, growth};
+use crate::queue::budget::Budget;
 use crate::queue::demand::share;
 use crate::queue::gang::Gang;
 
@@ -40,6 +42,7 @@ impl Stripe {
 struct Draw {
     uid: String,
     size: Amounts,
+    submitter: Option<String>,
     is_of_job: bool,
     is_dry_run: bool,
 }
@@ -57,7 +60,8 @@ impl Draws {
         let own = Draw {
             uid: pod.metadata.uid.clone(),
             size: gang.queue.claims.planned_size(&gang.id.namespace, pod).await?,
-            is_of_job: pod.controller().is_some_and(|owner| owner.uid == gang.id.uid),
+            submitter: scope::submitter(pod).map(str::to_owned),
+            is_of_job: is_of_job(gang, pod),
             is_dry_run,
         };
         let stripes = &self.0;
@@ -82,6 +86,29 @@ impl Draws {
             }
         }
     }
+}
+
+fn is_of_job(gang: &Gang<'_>, pod: &Object) -> bool {
+    pod.controller().is_some_and(|owner| owner.uid == gang.id.uid)
+}
+
+/// Frees the slot of a pod that a later check has refused. If it was the Job's only pod, the Job gives up its grant.
+pub(in crate::queue) async fn block_job(gang: &Gang<'_>, pod: &Object, problem: &str) -> Result<(), Error> {
+    while let Some(mut record) = gang.records.load::<Slots>().await? {
+        if record.members.remove(&pod.metadata.uid).is_none() {
+            break;
+        }
+        if record.members.is_empty() && is_of_job(gang, pod) {
+            record.refusal =
+                Some(format!("its pods are refused, so correct the Job and create it again\n{problem}"));
+            record.revoke("its pods are refused");
+        }
+        if gang.records.store(&mut record).await? {
+            gang.queue.work.wake(gang.id.clone());
+            break;
+        }
+    }
+    Ok(())
 }
 
 /// Returns how long the next draws wait for each other.
@@ -129,6 +156,9 @@ async fn take_slot(
     grant: &Grant,
     draw: &Draw,
 ) -> Result<Denial, Error> {
+    if draw.submitter != grant.submitter {
+        return Ok(Some("belongs to another user".to_owned()));
+    }
     // The API server may ask twice about one pod.
     if record.members.len() >= grant.slots && !record.members.contains_key(&draw.uid) {
         return Ok(Some(format!("uses all {} slots of its grant", grant.slots)));
@@ -153,7 +183,9 @@ async fn take_slot(
 
 pub(super) async fn slot_lacks_budget(gang: &Gang<'_>, grant: &Grant) -> Result<bool, Error> {
     let Some(scope) = &grant.scope else { return Ok(false) };
-    Ok(Box::pin(gang.requests.lacks_budget(scope, share(&gang.queue.catalog, &grant.size, 1)?)).await)
+    let state =
+        Box::pin(gang.queue.budgets().state(scope, share(&gang.queue.catalog, &grant.size, 1)?)).await;
+    Ok(state.is_some_and(|state| state != Budget::Available))
 }
 
 /// The governed amounts by which a pod exceeds a slot.

@@ -1,9 +1,10 @@
 //! The fields, labels and annotations that are read of a Job.
 
 use serde::Deserialize;
+use serde_json::Value;
 
-use crate::model::marks::{GangKind, QUEUE, SUSPENDED, opts_in, parse_mark};
-use crate::model::object::{Metadata, Object, Reference};
+use crate::model::marks::{GangKind, QUEUE, SUSPENDED, parse_mark};
+use crate::model::object::{Metadata, Object, Reference, Texts};
 use crate::queue::QueueConfig;
 use crate::queue::terms::Terms;
 
@@ -27,6 +28,8 @@ pub(super) struct Spec {
     pub suspend: bool,
     pub template: Object,
     pub active_deadline_seconds: Option<i64>,
+    pub pod_failure_policy: Value,
+    pub pod_replacement_policy: String,
     /// Signed, since mutating admission precedes validation.
     parallelism: Option<i32>,
     completions: Option<i32>,
@@ -57,15 +60,30 @@ impl Job {
         Ok(parse_mark(&self.metadata.labels, QUEUE, "true or false")?.unwrap_or(false))
     }
 
-    pub(super) fn has_queued_template(&self, config: &QueueConfig) -> bool {
-        config.enabled.pods && opts_in(&self.spec.template) == Ok(Some(true))
+    pub(crate) fn has_queue_label(&self) -> bool {
+        self.metadata.labels.contains_key(QUEUE)
     }
 
-    /// Whether it opts in, and no other controller decides when it runs.
+    /// Whether another controller decides when it runs.
+    pub(super) fn has_other_manager(&self) -> bool {
+        self.metadata.labels.contains_key("kueue.x-k8s.io/queue-name")
+            || self.spec.managed_by.as_ref().is_some_and(|name| name != "kubernetes.io/job-controller")
+    }
+
     pub(super) fn is_eligible(&self) -> bool {
-        self.opts_in() == Ok(true)
-            && !self.metadata.labels.contains_key("kueue.x-k8s.io/queue-name")
-            && self.spec.managed_by.as_ref().is_none_or(|name| name == "kubernetes.io/job-controller")
+        self.opts_in() == Ok(true) && !self.has_other_manager()
+    }
+
+    /// Its own, over those of its template.
+    pub(super) fn annotations(&self) -> Texts {
+        self.spec
+            .template
+            .metadata
+            .annotations
+            .clone()
+            .into_iter()
+            .chain(self.metadata.annotations.clone())
+            .collect()
     }
 
     /// Whether its template has its own marks, and not those of a Job that it was copied from.
@@ -121,20 +139,14 @@ impl Job {
             return Err(format!("a Job with {QUEUE} runs at most {MAX_SLOTS} pods at once"));
         }
         let seconds = self.spec.active_deadline_seconds.and_then(|it| i32::try_from(it).ok());
-        let run_ms = seconds.map(|it| {
-            (u64::from(it.unsigned_abs()) * 1_000 + START_SLACK_MS)
-                .saturating_add(self.spec.template.grace_period_ms())
-        });
-        let inherited = self
-            .spec
-            .template
-            .metadata
-            .annotations
-            .clone()
-            .into_iter()
-            .filter(|_| self.has_queued_template(config));
-        let annotations = inherited.chain(self.metadata.annotations.clone()).collect();
-        Ok(Terms { run_ms, ..Terms::read(&config.gpu_types, &annotations, &self.spec.template)? })
+        let deadline_ms = seconds.map(|it| u64::from(it.unsigned_abs()) * 1_000);
+        let run_ms =
+            deadline_ms.map(|ms| (ms + START_SLACK_MS).saturating_add(self.spec.template.grace_period_ms()));
+        Ok(Terms {
+            run_ms,
+            deadline_ms,
+            ..Terms::read(&config.gpu_types, &self.annotations(), &self.spec.template)?
+        })
     }
 
     /// The number of indexes that have failed for good, from a text like `1,3-5`.

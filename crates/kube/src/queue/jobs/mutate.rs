@@ -2,43 +2,31 @@
 
 use serde_json::{Value, json};
 
-use super::Job;
 use super::record::Slots;
+use super::{Job, defaults};
 use crate::api::permissions::Permissions;
 use crate::common::error::Error;
-use crate::model::marks::{GROUP, QUEUE, STATUS, SUSPENDED};
-use crate::model::object::Metadata;
+use crate::model::marks::{QUEUE, STATUS, SUSPENDED};
 use crate::queue::gang::Gang;
-use crate::queue::priority_class::preemptible_class;
 use crate::queue::{Mutation, Queue};
 
 pub(crate) async fn mutate_job(
     queue: &Queue,
     permissions: &Permissions,
-    job: &Job,
+    namespace: &str,
+    job: &mut Job,
     old: Option<&Job>,
 ) -> Result<Mutation, Error> {
-    // A Job without labels gets those of its template, and a group may span several Jobs.
-    let Metadata { labels, annotations, .. } = &job.spec.template.metadata;
-    if old.is_none()
-        && job.has_queued_template(&queue.config)
-        && job.opts_in() == Ok(true)
-        && (labels.contains_key(GROUP) || annotations.contains_key(GROUP))
-    {
-        let path = format!("/metadata/labels/{}", QUEUE.replace('/', "~1"));
-        return Ok((Some(json!([{ "op": "add", "path": path, "value": "false" }])), Vec::new()));
-    }
-    let mut warnings = Vec::new();
+    let (mut patch, mut warnings) = match old {
+        None => defaults::complete(queue, permissions, namespace, job).await?,
+        Some(_) => Default::default(),
+    };
     let deadline = |job: &Job| job.spec.active_deadline_seconds.unwrap_or(i64::MAX);
     if old.is_some_and(|old| old.is_adopted() && !old.spec.suspend && deadline(job) > deadline(old)) {
         warnings.push("the Job's grant ends with its earlier deadline, and it then queues again".to_owned());
     }
-    let mut patch = if must_wait(queue, job, old).await? { suspension(job) } else { Vec::new() };
-    if old.is_none() && job.is_eligible() && job.terms(&queue.config).is_ok_and(|terms| terms.is_preemptible)
-    {
-        patch.extend(
-            preemptible_class(&queue.api, permissions, &job.spec.template, "/spec/template/spec").await?,
-        );
+    if must_wait(queue, job, old).await? {
+        patch.extend(suspension(job));
     }
     Ok(((!patch.is_empty()).then(|| patch.into()), warnings))
 }

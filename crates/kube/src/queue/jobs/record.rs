@@ -20,9 +20,12 @@ pub(super) struct Slots {
     pub attempt: u64,
     pub grant: Option<Grant>,
     revoked_at_ms: u64,
-    /// How often its pods did not become ready in time.
+    /// How often its pods did not become ready in time at their start.
     #[serde(default)]
     pub timeouts: u32,
+    /// Why admission refuses all its pods. It then does not queue again.
+    #[serde(default)]
+    pub refusal: Option<String>,
     /// Whether the pods need a forced hold beside the grant, as after a new quota. No more may start then.
     pub is_overdrawn: bool,
     /// The size of the real pods if it exceeds that of the template, else empty.
@@ -48,8 +51,16 @@ pub(super) struct Grant {
     /// Why it admits no more pods. A revocation is final.
     pub revoked: Option<String>,
     pub gpu_type: Option<String>,
-    /// `None` once its pods have been ready.
+    /// The stamp that its pods must have.
+    #[serde(default)]
+    pub submitter: Option<String>,
+    /// `None` while all its pods are ready.
     pub ready_by_ms: Option<u64>,
+    #[serde(default)]
+    pub was_ready: bool,
+    /// The end of its notice while its budget is exhausted.
+    #[serde(default)]
+    pub budget_notice_ms: Option<u64>,
     /// A further success counts as ready, since short pods may never be ready together.
     #[serde(default)]
     pub succeeded_before: i32,
@@ -79,8 +90,9 @@ impl Record {
     pub(super) fn revoke(&mut self, reason: &str) {
         if let Some(grant) = self.grant.as_mut().filter(|grant| grant.revoked.is_none()) {
             grant.revoked = Some(reason.to_owned());
+            let is_slow_start = reason == NOT_READY && !grant.was_ready;
             self.revoked_at_ms = SystemClock.now_ms();
-            self.timeouts += u32::from(reason == NOT_READY);
+            self.timeouts += u32::from(is_slow_start);
         }
     }
 

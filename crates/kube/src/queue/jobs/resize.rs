@@ -5,7 +5,7 @@ use quorate_client::{Client, v1};
 
 use super::Job;
 use super::record::{Grant, Growth, Record};
-use super::sync::Snapshot;
+use super::snapshot::Snapshot;
 use crate::common::error::Error;
 use crate::ledger::catalog::Catalog;
 use crate::ledger::dry_run::fits_without;

@@ -10,84 +10,19 @@ use super::api::JobApi;
 use super::draw::{NO_BUDGET, slot_lacks_budget};
 use super::record::{Grant, Record, Slots};
 use super::resize::{Fit, Resizer, growth_key};
+use super::snapshot::Snapshot;
 use crate::common::error::Error;
 use crate::ledger::holds::{self, is_waiting};
 use crate::model::node_filter::NodeFilter;
-use crate::model::object::Object;
+use crate::model::scope;
 use crate::model::usage::{self, Amounts, growth};
 use crate::queue::blocked::BLOCKED_RESYNC;
 use crate::queue::demand::{PodSet, share};
 use crate::queue::gang::Gang;
-use crate::queue::holds::{error_text, is_preempted, restores, run_stop_ms};
+use crate::queue::holds::{error_text, notice_text, restores};
 use crate::queue::objects::State;
 use crate::queue::requests::EnqueueOutcome;
-use crate::queue::{
-    AGAIN, NOT_READY, Next, PREEMPTED, Queue, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, until_first,
-};
-
-/// The state of a gang, read while its attempt and its grant did not change.
-pub(super) struct Snapshot {
-    record: Option<Record>,
-    pub listed: v1::ListHoldsResponse,
-    /// The hold or waiter of the current attempt, and then those of its growth.
-    pub holds: Vec<v1::Hold>,
-    job: Option<Box<Job>>,
-    pods: Vec<Object>,
-    scope: Option<String>,
-}
-
-impl Snapshot {
-    fn active_job(&self) -> Option<&Job> {
-        self.job.as_deref().filter(|job| job.wants_room())
-    }
-
-    /// Until the Job is suspended, a deleted pod counts against `backoffLimit`. But its owner can obstruct that patch.
-    fn must_delete_pods(&self) -> bool {
-        let reason = self.record.as_ref().and_then(|record| record.grant.as_ref()?.revoked.as_deref());
-        (self.listed.holds.iter().any(|hold| hold.overdue)
-            || reason == Some(RUN_OVER) && self.holds.is_empty())
-            && (self.active_job().is_none_or(|job| job.has_condition("Suspended"))
-                || self.record.as_ref().is_some_and(|record| record.has_been_revoked_for(SUSPENSION_MS)))
-    }
-
-    /// A hold follows the moves of its scope, and the record does not.
-    fn granted_scope(&self, grant: &Grant) -> Option<String> {
-        let line = self.holds.first().and_then(|hold| hold.lines.first());
-        line.map(|line| &line.scope).or(grant.scope.as_ref()).cloned()
-    }
-
-    /// When to stop for each hold: at once for a claimant, and as late as possible at the end of a run time.
-    fn stops(&self, job: &Job) -> impl Iterator<Item = (u64, &'static str)> {
-        let grace_ms = job.spec.template.grace_period_ms();
-        self.holds.iter().filter_map(move |hold| {
-            if is_preempted(hold) {
-                Some((0, PREEMPTED))
-            } else {
-                Some((run_stop_ms(hold, grace_ms)?, RUN_OVER))
-            }
-        })
-    }
-
-    fn lacks_hold(&self, grant: &Grant) -> bool {
-        let is_missing = |id| self.holds.iter().all(|hold| hold.hold_id != id || is_waiting(hold));
-        grant.slots > 0 && grant.hold_id.is_some_and(is_missing)
-    }
-
-    fn reason_to_revoke(&self, grant: &Grant) -> Option<&'static str> {
-        let Some(job) = self.active_job() else { return Some("its owner suspended it") };
-        if let Some((_, reason)) = self.stops(job).find(|(at, _)| is_past(*at)) {
-            Some(reason)
-        } else if self.lacks_hold(grant) {
-            Some("its hold was released")
-        } else if grant.slots == 0 && job.slots() > 0 {
-            Some("it wants more pods than it was granted")
-        } else if self.scope.is_some() && self.scope != self.granted_scope(grant) {
-            Some("its namespace has another scope")
-        } else {
-            grant.ready_by_ms.is_some_and(is_past).then_some(NOT_READY)
-        }
-    }
-}
+use crate::queue::{AGAIN, Next, Queue, RECHECK, RESYNC, until_first};
 
 pub(in crate::queue) async fn step_job(gang: &Gang<'_>) -> Result<Next, Error> {
     let Gang { id, queue, objects, records, holds, requests } = gang;
@@ -108,6 +43,12 @@ impl JobStep<'_> {
         let Some(now) = Box::pin(self.snapshot()).await? else { return Ok(AGAIN) };
         // No failure may hold up the rest: a tenant's Job can refuse patches, and a locked quota refuses force.
         let mut outcome = Box::pin(self.bill(&now)).await;
+        Box::pin(self.gang.queue.nodes.catch_up()).await;
+        if now.must_fail_lost_pods() {
+            for pod in &now.lost_pods {
+                outcome = outcome.and(Box::pin(self.gang.objects.mark_failed(pod)).await);
+            }
+        }
         let is_open = now.record.as_ref().and_then(Record::open_grant).is_some();
         if !is_open {
             outcome = outcome.and(Box::pin(self.cover_pods(&now)).await);
@@ -143,15 +84,28 @@ impl JobStep<'_> {
     async fn snapshot(&self) -> Result<Option<Snapshot>, Error> {
         let record = self.gang.records.load::<Slots>().await?;
         let listed = self.gang.holds.list().await?;
-        let (job, pods) = (self.jobs.get().await?, self.gang.objects.pods().await?);
-        let scope = self.gang.objects.scope().await?;
+        let (job, (pods, lost_pods)) =
+            (self.jobs.get().await?, self.gang.objects.live_and_lost_pods().await?);
+        let stamped = job.as_ref().map(|job| &job.spec.template).or(pods.first());
+        let submitter = stamped.and_then(scope::submitter).map(str::to_owned);
+        let scope =
+            self.gang.objects.mapped_scope().await?.map(|it| scope::resolve(&it, submitter.as_deref()));
         let phase = |record: &Record| (record.attempt_id(), record.grant.clone());
         if self.gang.records.load::<Slots>().await?.as_ref().map(phase) != record.as_ref().map(phase) {
             return Ok(None);
         }
         let owned =
             listed.holds.iter().filter(|hold| record.as_ref().is_some_and(|record| self.owns(record, hold)));
-        let mut now = Snapshot { holds: owned.cloned().collect(), record, listed, job, pods, scope };
+        let mut now = Snapshot {
+            holds: owned.cloned().collect(),
+            record,
+            listed,
+            job,
+            pods,
+            lost_pods,
+            submitter,
+            scope,
+        };
         now.holds.sort_by_key(|hold| hold.hold_id);
         let granted = now.record.as_ref().and_then(Record::open_grant).map(|grant| now.granted_scope(grant));
         // A mistyped or outdated mapping must not stop a Job, which could not queue there.
@@ -232,6 +186,9 @@ impl JobStep<'_> {
     }
 
     async fn pod_set(&self, now: &Snapshot, job: &Job, record: &Record) -> Result<PodSet, Error> {
+        if let Some(refusal) = &record.refusal {
+            return Err(Error::Invalid(refusal.clone()));
+        }
         let terms = job.terms(&self.gang.queue.config).map_err(Error::Invalid)?;
         let size = match record.real_size.is_empty() {
             true => self.gang.queue.claims.planned_size(&self.gang.id.namespace, &job.spec.template).await?,
@@ -243,7 +200,14 @@ impl JobStep<'_> {
             [(size, job.slots())].into(),
             [NodeFilter::of(&self.gang.queue.config.gpu_types, &job.spec.template)].into(),
         );
-        Ok(PodSet { scope: now.scope.clone(), sizes, nodes, service: None, terms })
+        Ok(PodSet {
+            scope: now.scope.clone(),
+            submitter: now.submitter.clone(),
+            sizes,
+            nodes,
+            service: None,
+            terms,
+        })
     }
 
     async fn seek_grant(
@@ -299,6 +263,9 @@ impl JobStep<'_> {
                     revoked: None,
                     gpu_type,
                     ready_by_ms: hold.and(self.gang.queue.config.ready_by_ms(record.timeouts)),
+                    was_ready: false,
+                    budget_notice_ms: None,
+                    submitter: now.submitter.clone(),
                     succeeded_before: job.succeeded(),
                     growth: None,
                     growths: 0,
@@ -348,20 +315,23 @@ impl JobStep<'_> {
             record.grant = Some(Grant { hold_id, epoch, ..grant.clone() });
             return self.gang.records.store(&mut record).await.map(|_| AGAIN);
         }
-        let wanted = now.active_job().map_or(grant.slots, Job::slots);
-        let is_ready = now.active_job().is_some_and(|job| job.succeeded() > grant.succeeded_before)
-            || now.pods.iter().filter(|pod| pod.is_ready()).count() >= wanted.min(grant.slots);
-        let mut current =
-            Grant { ready_by_ms: grant.ready_by_ms.filter(|_| !is_ready), epoch, ..grant.clone() };
-        if let Some(reason) = now.reason_to_revoke(&current) {
+        let Some(job) = now.active_job() else {
+            return self.revoke(&record, "its owner suspended it").await.map(|()| AGAIN);
+        };
+        let new_deadline_ms = self.gang.queue.config.ready_by_ms(record.timeouts);
+        let mut current = Grant { epoch, ..now.with_readiness(grant, job, new_deadline_ms) };
+        if let Some(hold) = now.holds.first() {
+            current.budget_notice_ms =
+                Box::pin(self.gang.queue.budgets().notice_end_ms(hold, grant.budget_notice_ms)).await;
+        }
+        if let Some(reason) = now.reason_to_revoke(job, &current) {
             return self.revoke(&record, reason).await.map(|()| AGAIN);
         }
-        let job = now.active_job().expect("the grant of any other Job is revoked");
         if !job.is_adopted() {
             return self.jobs.adopt(job).await.map(|_| AGAIN);
         }
         (current.slots, current.scope) =
-            (wanted.max(record.members.len()).min(grant.slots), now.granted_scope(grant));
+            (job.slots().max(record.members.len()).min(grant.slots), now.granted_scope(grant));
         record.grant = Some(current.clone());
         if (has_changed || current != *grant) && !self.gang.records.store(&mut record).await? {
             return Ok(AGAIN);
@@ -380,6 +350,7 @@ impl JobStep<'_> {
         if is_idle && slot_lacks_budget(self.gang, grant).await? {
             return self.revoke(&record, NO_BUDGET).await.map(|()| AGAIN);
         }
+        let delay = until_first(now.stop(job, grant).map(|(at, _)| at).into_iter().chain(grant.ready_by_ms));
         let growth = match Box::pin(self.resizer.fit(now, job, &record, grant)).await? {
             Fit::Changed => return Ok(AGAIN),
             Fit::Exact
@@ -396,6 +367,9 @@ impl JobStep<'_> {
             }
             Fit::Blocked(error) => format!("; it cannot grow\n{}", error_text(&error)),
         };
+        if let Some(notice) = now.holds.iter().find_map(|hold| notice_text(hold, grant.budget_notice_ms)) {
+            return self.jobs.show_notice(job, &notice).await.map(|()| Some(delay));
+        }
         if job.spec.suspend && self.jobs.prepare(job, grant).await? {
             return Ok(AGAIN);
         }
@@ -404,7 +378,6 @@ impl JobStep<'_> {
             .first()
             .map_or("no quota applies".to_owned(), |hold| format!("its pods draw on hold {}", hold.hold_id));
         self.jobs.set_state(job, State::Admitted, &(detail + &growth)).await?;
-        let delay = until_first(now.stops(job).map(|(at, _)| at).chain(grant.ready_by_ms));
         Ok(Some(if growth.is_empty() { delay } else { delay.min(2 * RECHECK) }))
     }
 

@@ -101,8 +101,10 @@ pub(crate) async fn mutate_pod(
         json!({ "op": "add", "path": "/metadata/labels", "value": labels }),
         json!({ "op": "add", "path": "/metadata/annotations", "value": annotations }),
     ];
-    if Terms::read(&queue.config.gpu_types, &pod.metadata.annotations, pod)
-        .is_ok_and(|terms| terms.is_preemptible)
+    // A Job would count the scheduler's preemption as a failure.
+    if pod.controller().is_none_or(|owner| owner.kind != "Job")
+        && Terms::read(&queue.config.gpu_types, &pod.metadata.annotations, pod)
+            .is_ok_and(|terms| terms.is_preemptible)
     {
         patch.extend(preemptible_class(&queue.api, permissions, pod, "/spec").await?);
     }

@@ -62,6 +62,7 @@ impl Snapshot<'_> {
     pub(super) async fn plan(&self, record: &mut Record) -> Result<Demands, Error> {
         learn_successes(self.gang, record, |uid| self.pods.contains_key(uid)).await?;
         self.note_departures(record)?;
+        Box::pin(self.note_budgets(record)).await?;
         self.follow_group(record);
         self.revoke(record).await?;
         record.batches.retain(|it| !it.pods.is_empty() || it.has_vacancy && it.is_open());
@@ -98,6 +99,9 @@ impl Snapshot<'_> {
             let gone: Vec<_> = batch.pods.extract_if(.., |uid| !self.pods.contains_key(uid)).collect();
             let succeeded = gone.iter().filter(|uid| self.gang.queue.ended.has_succeeded(uid)).count();
             record.succeeded += succeeded;
+            if succeeded > 0 {
+                record.whole_by_ms = None;
+            }
             if succeeded > 0 || self.members(batch).iter().all(|pod| pod.is_ready()) {
                 batch.ready_by_ms = None;
             }
@@ -113,7 +117,24 @@ impl Snapshot<'_> {
         Ok(())
     }
 
-    /// Notes the owners of a running group that works only whole, and the deadline for its replacements.
+    /// Gives notice to the batches whose budget is exhausted. Services keep running.
+    async fn note_budgets(&self, record: &mut Batches) -> Result<(), Error> {
+        let mut known = BTreeMap::new();
+        for batch in record.batches.iter_mut().filter(|batch| batch.is_open()) {
+            let is_service = self.members(batch).iter().all(|pod| pod.spec.restart_policy == "Always");
+            let Some(hold) = self.holds.get(&batch.number).filter(|_| !is_service) else { continue };
+            let question =
+                (hold.lines.first().map(|line| &line.scope), holds::amounts(hold)?, batch.budget_notice_ms);
+            if !known.contains_key(&question) {
+                let end_ms = self.gang.queue.budgets().notice_end_ms(hold, batch.budget_notice_ms).await;
+                known.insert(question.clone(), end_ms);
+            }
+            batch.budget_notice_ms = known[&question];
+        }
+        Ok(())
+    }
+
+    /// Notes the owners of a running group that works only whole, and the deadline that runs while it is not whole.
     fn follow_group(&self, record: &mut Record) {
         if self.group_size() == 1 || self.serves(record) || self.running(record).next().is_none() {
             (record.owners, record.whole_by_ms) = (BTreeSet::new(), None);
@@ -123,7 +144,12 @@ impl Snapshot<'_> {
             record.owners = self.running(record).map(owner_checksum).collect();
         }
         let waits = |pod: &Pod| is_gated(&pod.object) && !record.excludes(&pod.object);
-        let is_stuck = self.missing(record) > 0 && self.pods.values().any(waits);
+        // After a success, its controller may delete the pods that it no longer needs.
+        let lacks_pod = self.missing(record) > 0 && (record.succeeded == 0 || self.pods.values().any(waits));
+        let has_started = record.batches.iter().all(|batch| !batch.is_open() || batch.ready_by_ms.is_none());
+        let has_hold = record.batches.iter().any(|batch| batch.is_open() && batch.has_hold);
+        let is_stuck =
+            has_hold && (lacks_pod || has_started && !self.running(record).all(Object::is_running));
         record.whole_by_ms =
             record.whole_by_ms.or(self.gang.queue.config.ready_by_ms(record.timeouts)).filter(|_| is_stuck);
     }
@@ -145,6 +171,7 @@ impl Snapshot<'_> {
 
     async fn revoke(&self, record: &mut Record) -> Result<(), Error> {
         let (mut cause, mut owners, whole_by_ms) = (None, BTreeMap::new(), record.whole_by_ms);
+        let is_starting = record.batches.iter().any(|batch| batch.is_open() && batch.ready_by_ms.is_some());
         for batch in record.batches.iter_mut().filter(|batch| batch.is_open()) {
             let Some(reason) = self.reason_to_revoke(batch, whole_by_ms) else { continue };
             batch.phase = Phase::Revoked(reason.to_owned());
@@ -163,7 +190,7 @@ impl Snapshot<'_> {
             }
         }
         record.stopped_at_ms = SystemClock.now_ms();
-        record.timeouts += u32::from(reason == NOT_READY);
+        record.timeouts += u32::from(reason == NOT_READY && is_starting);
         if !record.suspended.is_empty() || self.missing(record) > 0 {
             record
                 .batches

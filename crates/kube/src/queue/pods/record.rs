@@ -19,7 +19,7 @@ pub(super) struct Batches {
     pub batches: Vec<Batch>,
     /// The members of a running group that have succeeded, and still count towards its size.
     pub succeeded: usize,
-    /// How often the group did not become ready in time.
+    /// How often the group did not become ready in time at its start.
     pub timeouts: u32,
     /// The time of the latest revocation.
     pub stopped_at_ms: u64,
@@ -29,7 +29,7 @@ pub(super) struct Batches {
     pub workload: Option<Workload>,
     /// Checksums of the owners with which a running group started.
     pub owners: BTreeSet<u32>,
-    /// When a running group stops, unless its waiting replacements have started.
+    /// When a running group stops, unless all its pods run again.
     pub whole_by_ms: Option<u64>,
     /// The usage of the largest granted pods, which bounds their replacements during an outage.
     pub largest: BTreeMap<String, String>,
@@ -51,6 +51,9 @@ pub(super) struct Batch {
     /// `None` once a group has been ready, and for other pods.
     #[serde(skip_serializing_if = "Option::is_none")]
     pub ready_by_ms: Option<u64>,
+    /// The end of its notice while its budget is exhausted.
+    #[serde(skip_serializing_if = "Option::is_none")]
+    pub budget_notice_ms: Option<u64>,
     /// Whether the surplus of its hold is of pods that left without success, and becomes a standby.
     #[serde(skip_serializing_if = "std::ops::Not::not")]
     pub has_vacancy: bool,

@@ -10,13 +10,13 @@ use crate::common::error::Error;
 use crate::ledger::holds::{self, is_waiting};
 use crate::model::node_filter::NodeFilter;
 use crate::model::object::Object;
+use crate::model::scope;
 use crate::model::usage::{self, Amounts};
 use crate::model::workload::Workload;
 use crate::queue::demand::{PodSet, share};
 use crate::queue::gang::Gang;
-use crate::queue::holds::{is_preempted, restores, run_stop_ms};
+use crate::queue::holds::{restores, stop};
 use crate::queue::terms::Terms;
-use crate::queue::{PREEMPTED, RUN_OVER};
 
 /// A pod's own deadline starts only on its node.
 const SCHEDULING_MS: u64 = 600_000;
@@ -37,7 +37,7 @@ pub(super) struct Snapshot<'a> {
     pub holds: BTreeMap<u64, v1::Hold>,
     /// By uid.
     pub pods: BTreeMap<String, Pod>,
-    pub scope: Option<String>,
+    mapped_scope: Option<String>,
 }
 
 /// The watch may lag behind a list that lacks a pod of the record.
@@ -60,8 +60,8 @@ pub(super) async fn learn_successes(
 impl<'a> Snapshot<'a> {
     pub(super) async fn read(gang: &'a Gang<'a>) -> Result<Option<(Self, Record)>, Error> {
         let record: Record = gang.records.load().await?.unwrap_or_default();
-        let (listed, scope, mut pods) =
-            (gang.holds.list().await?, gang.objects.scope().await?, BTreeMap::new());
+        let (listed, mapped_scope, mut pods) =
+            (gang.holds.list().await?, gang.objects.mapped_scope().await?, BTreeMap::new());
         for object in gang.objects.pods().await? {
             let (size, has_claims) = gang.queue.claims.stored_size(&object).await?;
             pods.insert(object.metadata.uid.clone(), Pod { object, size, has_claims });
@@ -79,7 +79,7 @@ impl<'a> Snapshot<'a> {
         let owners = Owners { objects: &gang.objects, records: &gang.records, actions: &gang.queue.actions };
         let again: Record = gang.records.load().await?.unwrap_or_default();
         Ok((again.version() == record.version())
-            .then_some((Self { gang, owners, listed, holds, pods, scope }, record)))
+            .then_some((Self { gang, owners, listed, holds, pods, mapped_scope }, record)))
     }
 
     pub(super) fn members(&self, batch: &Batch) -> Vec<&Object> {
@@ -137,6 +137,10 @@ impl<'a> Snapshot<'a> {
         if stated.iter().any(|other| other.label() != terms.label() || !other.gpu_types.is_empty()) {
             return Err("the pods of its group differ in their quorate.io annotations".to_owned());
         }
+        let scope = self.scope_of(members.first().copied());
+        if members.iter().any(|pod| self.scope_of(Some(pod)) != scope) {
+            return Err("the pods of its group belong to different users".to_owned());
+        }
         batch.pods.iter().for_each(|uid| *sizes.entry(self.pods[uid].size.clone()).or_default() += 1);
         let run_ms = members.iter().try_fold(0, |longest: u64, pod| {
             let deadline_ms = u64::from(u32::try_from(pod.spec.active_deadline_seconds?).ok()?) * 1_000;
@@ -146,7 +150,8 @@ impl<'a> Snapshot<'a> {
         let is_lasting = members.iter().all(|pod| pod.spec.restart_policy == "Always");
         let may_leave = terms.booking_id != 0 && members.iter().all(|pod| pod.is_replica());
         Ok(PodSet {
-            scope: self.scope.clone(),
+            scope,
+            submitter: members.first().and_then(|pod| scope::submitter(pod)).map(str::to_owned),
             sizes,
             nodes: members
                 .iter()
@@ -158,14 +163,13 @@ impl<'a> Snapshot<'a> {
         })
     }
 
-    /// The last moment at which pods still get their grace period before their hold ends, and why it does.
+    /// When to stop the pods of a batch, and why.
     pub(super) fn stop(&self, batch: &Batch) -> Option<(u64, &'static str)> {
-        let (hold, members) = (self.holds.get(&batch.number)?, self.members(batch));
-        let grace_ms = members.iter().map(|pod| pod.grace_period_ms()).max().unwrap_or(0);
-        if !is_preempted(hold) {
-            return Some((run_stop_ms(hold, grace_ms)?, RUN_OVER));
-        }
-        let runs_on = !hold.overdue && members.iter().any(|pod| !pod.spec.node_name.is_empty());
-        Some((if runs_on { hold.notice_ends_at_ms.saturating_sub(grace_ms) } else { 0 }, PREEMPTED))
+        stop(self.holds.get(&batch.number)?, &self.members(batch), batch.budget_notice_ms)
+    }
+
+    /// The scope to which a pod is charged, or the team without a pod.
+    pub(super) fn scope_of(&self, pod: Option<&Object>) -> Option<String> {
+        Some(scope::resolve(self.mapped_scope.as_ref()?, pod.and_then(scope::submitter)))
     }
 }

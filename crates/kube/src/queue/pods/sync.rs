@@ -24,12 +24,10 @@ use crate::model::usage::{self, growth};
 use crate::model::workload::{OWNER, Workload};
 use crate::queue::blocked::BLOCKED_RESYNC;
 use crate::queue::gang::Gang;
-use crate::queue::holds::is_preempted;
+use crate::queue::holds::notice_text;
 use crate::queue::objects::{PODS, State};
 use crate::queue::requests::EnqueueOutcome;
-use crate::queue::{
-    AGAIN, Next, PREEMPTED, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, terms, until_first,
-};
+use crate::queue::{AGAIN, Next, RECHECK, RESYNC, RUN_OVER, SUSPENSION_MS, is_past, terms, until_first};
 
 const CONCURRENT_WRITES: usize = 16;
 /// How long an empty record remembers timeouts, for the pods that an owner creates next.
@@ -43,6 +41,7 @@ pub(in crate::queue) async fn step_pods(gang: &Gang<'_>) -> Result<Next, Error> 
     let Some((now, before)) = Box::pin(Snapshot::read(gang)).await? else { return Ok(AGAIN) };
     // No failure may hold up the rest: a tenant's objects can refuse patches, and a locked quota refuses force.
     let (mut outcome, mut record) = (Box::pin(now.bill(&before)).await, before.clone());
+    Box::pin(gang.queue.nodes.catch_up()).await;
     let demands = Box::pin(now.plan(&mut record)).await?;
     if *record != *before && !gang.records.store(&mut record).await? {
         return Ok(AGAIN);
@@ -100,8 +99,8 @@ impl Snapshot<'_> {
             let (key, terms) =
                 (self.gang.holds.restored_key(&record.unique(batch.number), epoch), self.pod_set(batch));
             let terms = terms.map(|pod_set| pod_set.terms).unwrap_or_default();
-            let hold =
-                self.gang.requests.restore(key, self.scope.as_ref(), self.usage(batch)?, terms).await?;
+            let scope = self.scope_of(self.members(batch).first().copied());
+            let hold = self.gang.requests.restore(key, scope.as_ref(), self.usage(batch)?, terms).await?;
             (batch.has_hold, batch.epoch) = (hold.is_some(), epoch);
         }
         if *restored == **record {
@@ -134,13 +133,14 @@ impl Snapshot<'_> {
                 self.gang.objects.delete(pod, true).await?;
             }
         }
+        let any_pod = self.pods.values().next().map(|pod| &pod.object);
         self.gang
             .holds
             .settle_other_holds(
                 &self.listed,
                 |hold| owned.contains(&hold.hold_id),
                 uncovered,
-                self.scope.as_deref(),
+                self.scope_of(self.members(&strays).first().copied().or(any_pod)).as_deref(),
             )
             .await
     }
@@ -247,9 +247,8 @@ impl Snapshot<'_> {
                 }
                 outcome
             }
-            (_, Some(hold)) if is_preempted(hold) => {
-                let end = quorate_describe::utc(hold.notice_ends_at_ms);
-                self.show(batch, State::Stopping, &format!("{PREEMPTED}, with notice until {end}")).await
+            (_, Some(hold)) if let Some(notice) = notice_text(hold, batch.budget_notice_ms) => {
+                self.show(batch, State::Stopping, &notice).await
             }
             (_, Some(hold)) => {
                 let is_booked = |pod: &&Object| booking(&pod.metadata.annotations) != Ok(0);

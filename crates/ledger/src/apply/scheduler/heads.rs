@@ -182,7 +182,7 @@ impl Run<'_> {
         let (starving, steps) = self.starving(home, demand);
         self.spend(steps);
         let (state, root, mut ahead) = (&*self.state, self.state.root_of(home), Vec::new());
-        for (scope, rank) in state.pool.ranks_of(&state.tree, home) {
+        for (scope, rank) in state.pool.ranks_of(&state.tree, home, turn.priority) {
             for other in
                 state.pool.order_at(scope).into_iter().flat_map(|it| it.ranks.range(..rank)).take(MAX_HEADS)
             {

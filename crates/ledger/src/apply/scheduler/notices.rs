@@ -109,13 +109,18 @@ impl Run<'_> {
         state.pool.notices(state.root_of(claimant.home())).any(|(id, notice)| {
             let priority = state.preemptible(id).map(|it| it.priority);
             let is_spared = match notice.cause {
-                Some(NoticeCause::Priority) => priority >= Some(claimant.priority()),
+                Some(NoticeCause::Priority) => {
+                    priority.map(i64::from) > Some(claimant.max_outranked(&state.tree))
+                }
                 Some(NoticeCause::Guest) => priority > Some(claimant.priority()),
                 _ => false,
             };
             is_spared
                 && !is_of_another(notice.claimant)
-                && state.demand_of(id).iter().any(|(line, _)| line.0 == claimant.home())
+                && state
+                    .demand_of(id)
+                    .iter()
+                    .any(|(line, _)| state.tree.compares_priorities(line.0, claimant.home()))
         })
     }
 

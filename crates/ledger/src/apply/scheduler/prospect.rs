@@ -72,7 +72,7 @@ struct Bounds {
     is_booked: bool,
     /// Holds and claims exceed a limit above it, even if an unlent guarantee has room for the line.
     is_overclaimed: bool,
-    /// The units of the scope's own holds of a lower priority.
+    /// At least the units of the holds that its priority can preempt.
     outranked: i128,
 }
 
@@ -193,6 +193,13 @@ impl Room<'_> {
             return;
         }
         let state = self.tree.cx.state;
+        if let Some(team) = state.tree.priority_team(self.scope) {
+            // No index has the priorities of a whole team, so all that it has lent counts.
+            self.bounds
+                .iter_mut()
+                .for_each(|it| it.outranked = state.load_at((team, it.resource), View::Lent));
+            return;
+        }
         let mut victims = Vec::new();
         for line in self.bounds.iter().map(|it| (self.scope, it.resource)) {
             let next = |after| state.pool.next_victim(line, after);

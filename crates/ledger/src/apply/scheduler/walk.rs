@@ -183,7 +183,7 @@ impl Walk {
     fn in_scope(&mut self, tree: &Prospects<'_>, scope: ScopeId, node: &OrderNode) -> Option<HoldId> {
         let (state, stage, Lane { needs, .. }) = (tree.cx.state, self.stage, node.own_lane.as_ref()?);
         let (team, lowest) =
-            (state.pool.team_of(&state.tree, scope), state.pool.lowest_priority(scope, needs));
+            (state.pool.team_of(&state.tree, scope), state.pool.lowest_priority(&state.tree, scope, needs));
         let mut room = tree.room(scope, false);
         let best = room.prospect(needs);
         let is_hopeful = |priority: i32| {

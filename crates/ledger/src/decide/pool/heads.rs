@@ -27,8 +27,11 @@ pub(super) fn of_step(cx: Context<'_>, step: &Step<'_>, mut demand: Demand) -> O
         .pool
         .heads(state.root_of(home))
         .take_while(|head| step.waiter.is_none_or(|it| it.id != head.id));
-    let heads =
-        heads.filter(|head| head.home() != home || head.priority() >= step.priority || step.before.is_some());
+    let heads = heads.filter(|head| {
+        head.priority() >= step.priority
+            || step.before.is_some()
+            || !state.tree.compares_priorities(head.home(), home)
+    });
     let (place, shortfall) = in_the_way(cx, heads, &state.loads(View::Firm).with(&held, -1), &demand, end)?;
     let asked = state.spread(&demand)[&place];
     // Otherwise the limit itself says it all.

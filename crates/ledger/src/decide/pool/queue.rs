@@ -5,6 +5,7 @@ use std::borrow::Cow;
 use quorate_base::reason;
 use rust_decimal::Decimal;
 
+use super::reclaim::notice;
 use super::{booking, shared};
 use crate::command::{Line, Mode, Reserve};
 use crate::decide::admission::run_cost;
@@ -197,7 +198,8 @@ pub(crate) fn probe_with(cx: Context<'_>, waiter: &Waiter, delay_ms: u64, furthe
     let ids = state.victims_of(waiter.id).chain(further.iter().copied());
     let priced = ids.filter(|id| state.has(rules::RUN_COST) && state.billing(*id).is_some());
     let ends = priced.filter_map(|id| {
-        let of_notice = cx.now.saturating_add(state.tree.notice_of(&state.live_hold(id)?.lines));
+        let hold = state.live_hold(id)?;
+        let of_notice = notice::end(state, &hold.lines, hold.created_at, cx.now);
         Some((id, state.notice_end(id).unwrap_or(of_notice)))
     });
     let mut victims: Vec<_> = ends.collect();

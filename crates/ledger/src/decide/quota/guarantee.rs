@@ -151,6 +151,28 @@ impl<'a> Scenario<'a> {
         is_raise.then_some([before, after])
     }
 
+    /// The conflicts of a booking that counts on a scheduled cut of a guarantee, if that cut is cancelled.
+    fn of_cancelled_cut(cx: Context<'a>, body: &Body) -> Option<Vec<Conflict>> {
+        let &Body::ScheduleCancelled { scope, resource, id, .. } = body else { return None };
+        let (state, place) = (cx.state, (scope, resource));
+        if !state.has(rules::BOOKED_CUTS) || !state.bookings.is_booked(state.top_of(place)) {
+            return None;
+        }
+        let mut uncut = state.quota_at(place)?.clone();
+        let start = uncut.schedule().iter().find(|item| item.id == id)?.start;
+        uncut.live_mut().schedule.retain(|item| item.id != id);
+        let before = Self::of_policies(cx).scheduled(place, start);
+        let after = before.clone().replacing(place, uncut.with_changes_until(start));
+        // A raise that no longer fits is dropped, so a booking has to fit today's guarantees.
+        let unscheduled = Self { from: start, ..Self::of_policies(cx) };
+        let conflicts = state.places_up(place).filter_map(|above| {
+            let old = before.balance(above);
+            let firm_excess = after.balance(above).firm_excess.min(unscheduled.balance(above).firm_excess);
+            Balance { firm_excess, ..old }.conflict(old, state, above)
+        });
+        Some(conflicts.collect())
+    }
+
     fn replacing(mut self, place: Place, quota: Quota) -> Self {
         self.loads.iter_mut().for_each(|loads| loads.set_sharing(place, quota.policy.sharing()));
         self.quotas.insert(place, quota);
@@ -321,10 +343,12 @@ pub(crate) fn conflicts(cx: Context<'_>, body: &Body) -> Vec<Conflict> {
     if body.is_routine() {
         return Vec::new();
     }
-    match Scenario::around_raise(cx, body) {
+    let mut found = match Scenario::around_raise(cx, body) {
         Some([before, after]) => after.conflicts_beyond(&before),
         None => Scenario::after(cx, body).map_or_else(Vec::new, Scenario::conflicts),
-    }
+    };
+    found.extend(Scenario::of_cancelled_cut(cx, body).into_iter().flatten());
+    found
 }
 
 #[inline]

@@ -147,6 +147,7 @@ pub(super) fn change_policy(cx: Context<'_>, scope: &Scope, resource: ResourceId
     if !cx.places_later {
         Limits { state: cx.state, resource, replaced: &[(scope.id, Some(&new))] }.check_change(cx, scope)?;
     }
+    policy::check_min_run(cx.state, (scope.id, resource), &new).map_err(Rejection::Malformed)?;
     let drain = reduce(cx, scope, resource, &new)?;
     overflow::check_policy(cx.state, scope, resource, &new)?;
     Ok(policy_set(cx, scope, resource, new, drain, None))

@@ -5,7 +5,7 @@ use rust_decimal::Decimal;
 
 use crate::command::{NewLimit, NewPolicy};
 use crate::tree::Terms;
-use crate::{Amount, Limit, Malformed, Policy, ResourceId, ResourceKind, State};
+use crate::{Amount, Limit, Malformed, Place, Policy, ResourceId, ResourceKind, State};
 
 /// The numbers of a policy at the scale of a resource; their combination is not looked at.
 pub(crate) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> Result<Policy, Malformed> {
@@ -51,6 +51,19 @@ pub(crate) fn at_scale(state: &State, resource: ResourceId, new: &NewPolicy) -> 
         ));
     }
     Ok(Policy::with_pacing(limit, terms, timing, pacing))
+}
+
+/// Only a pool has a minimum run time. A team could otherwise keep borrowed capacity for as long as it liked.
+pub(super) fn check_min_run(state: &State, place: Place, new: &Policy) -> Result<(), Malformed> {
+    let min_run_ms = new.sharing().min_run_ms;
+    let is_new = min_run_ms.is_some() && min_run_ms != state.sharing_at(place).min_run_ms;
+    match state.tree.pool_of(place) {
+        Some((pool, _)) if is_new && pool != place.0 => Err(Malformed::new(
+            "policy.min_run_ms",
+            format!("applies to a whole pool; set it on {}", state.scope(pool).path),
+        )),
+        _ => Ok(()),
+    }
 }
 
 /// A limit at the scale of a resource.

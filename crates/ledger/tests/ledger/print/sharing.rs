@@ -17,6 +17,8 @@ pub fn terms(sharing: &Sharing<Amount>) -> impl Iterator<Item = String> {
         sharing.notice_ms.map(|ms| format!("notice {}", duration_text(ms))),
         sharing.max_run_ms.map(|ms| format!("max run {}", duration_text(ms))),
         sharing.half_life_ms.map(|ms| format!("half-life {}", duration_text(ms))),
+        sharing.min_run_ms.map(|ms| format!("min run {}", duration_text(ms))),
+        sharing.shared_priority.then(|| "shared priority".to_owned()),
     ];
     terms.into_iter().flatten()
 }

@@ -313,7 +313,7 @@ impl Draw<'_> {
     fn set_quota(&mut self) -> Option<command::SetQuota> {
         let resource = self.resource();
         let fields = self.maybe(25, |draw| {
-            let mut fields = draw.some(|draw| Some(draw.any(PolicyField::named())?.0));
+            let mut fields = draw.some(|draw| Some(draw.any(PolicyField::whole_mask())?.0));
             fields.sort();
             fields.dedup();
             fields

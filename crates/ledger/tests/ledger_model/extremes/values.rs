@@ -212,6 +212,8 @@ impl Draw<'_> {
             notice_ms: self.maybe(60, |draw| draw.duration() - 1),
             max_run_ms: self.maybe(percent, Self::duration),
             half_life_ms: self.maybe(percent, Self::duration),
+            min_run_ms: if self.cluster_version < 17 { None } else { self.maybe(percent, Self::duration) },
+            shared_priority: self.cluster_version >= 17 && self.chance(30),
         }
     }
 

@@ -19,10 +19,17 @@ use crate::verbs::capacity::waiting;
 /// Between the repeats of a call that an outage has failed.
 const RETRY_PAUSE: Duration = Duration::from_millis(500);
 
+/// How the lease keeps its hold.
+#[derive(Clone, Copy)]
+pub(super) struct Renewal {
+    pub(super) grace: Duration,
+    pub(super) ttl_ms: u64,
+}
+
 pub(super) async fn acquire(
     client: &Client,
     mut request: v1::ReserveRequest,
-    grace: Duration,
+    renewal: Renewal,
     wait: Duration,
     signals: &mut Signals,
 ) -> Result<(Lease, v1::ReserveResponse), Failure> {
@@ -43,7 +50,7 @@ pub(super) async fn acquire(
                 };
                 let lease = tokio::select! {
                     biased;
-                    lease = Box::pin(take_over(client, &request, &grant, sent_at, grace, deadline)) => lease,
+                    lease = Box::pin(take_over(client, &request, &grant, sent_at, renewal, deadline)) => lease,
                     code = signals.interruption() => {
                         settle::release(client, hold_id).await;
                         return Err(Failure::Answered(code));
@@ -122,11 +129,19 @@ async fn take_over(
     request: &v1::ReserveRequest,
     grant: &v1::ReserveResponse,
     sent_at: Instant,
-    grace: Duration,
+    Renewal { grace, ttl_ms }: Renewal,
     deadline: Instant,
 ) -> Result<Lease, ClientError> {
     loop {
-        match Box::pin(Lease::new(client, request, grant, sent_at, grace)).await {
+        let leasing = async {
+            let mut lease = Lease::new(client, request, grant, sent_at, grace).await?;
+            if ttl_ms > request.ttl_ms() {
+                lease.prefer_ttl(ttl_ms);
+                lease.renew_now().await?;
+            }
+            Ok(lease)
+        };
+        match Box::pin(leasing).await {
             Err(error) if is_outage(&error) && Instant::now() < deadline => sleep(RETRY_PAUSE).await,
             Err(error) if !matches!(error.reason(), Some(Reason::HoldClosed(_))) => {
                 settle::release(client, grant.hold_id).await;

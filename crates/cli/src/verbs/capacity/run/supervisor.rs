@@ -10,7 +10,7 @@ use quorate_describe::sentence;
 use rustix::process::{Signal, setsid};
 use tokio::time::sleep;
 
-use super::acquire::acquire;
+use super::acquire::{Renewal, acquire};
 use super::descendants::Descendants;
 use super::notice::Announcer;
 use super::recheck::time_until;
@@ -45,8 +45,9 @@ impl RunArgs {
         let mut processes = Descendants::adopt().map_err(|error| system_failure("adopt orphans", &error))?;
         let mut signals = Signals::listen().map_err(|error| system_failure("listen for signals", &error))?;
         let wait = Duration::from_millis(self.wait.unwrap_or_default());
+        let renewal = Renewal { grace, ttl_ms: self.renewal_ttl_ms() };
         let (mut lease, grant) =
-            match Box::pin(acquire(client, request.clone(), grace, wait, &mut signals)).await {
+            match Box::pin(acquire(client, request.clone(), renewal, wait, &mut signals)).await {
                 // The usual advice, to repeat under the same request id, would have two commands share a hold.
                 Err(failure @ Failure::Client(ClientError::Unknown { .. })) if !context.output.is_json() => {
                     report(&format!("{failure}; the command was not started; {LEFT_BEHIND}"));
@@ -54,7 +55,6 @@ impl RunArgs {
                 }
                 result => result?,
             };
-        lease.prefer_ttl(self.renewal_ttl_ms());
         let (hold_id, lines) = (lease.hold_id(), granted_lines(&request, &grant));
         if let Err(code) = self.start(&grant, lines, &mut processes, &mut signals) {
             settle::release(client, hold_id).await;

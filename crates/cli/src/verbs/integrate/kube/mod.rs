@@ -43,7 +43,7 @@ struct ServeArgs {
     /// A name for this Kubernetes cluster: the same for all its replicas, and for no other cluster
     #[arg(long, value_name = "NAME", value_parser = cluster_name)]
     cluster: String,
-    /// Where to serve HTTPS: /validate, /mutate, /place, /warn, /healthz, /readyz and /metrics
+    /// Where to serve HTTPS: /validate, /mutate, /stamp, /place, /warn, /healthz, /readyz and /metrics
     #[arg(long, value_name = "HOST:PORT", default_value = "0.0.0.0:8443")]
     listen: String,
     /// The webhook's certificate in PEM; reloaded when it changes
@@ -80,7 +80,7 @@ struct ServeArgs {
     #[arg(long, value_name = "RESOURCE[.GROUP]", value_delimiter = ',')]
     count: Vec<String>,
     /// What to do with a pod that lacks a request or limit on which there is a quota
-    #[arg(long, value_name = "MODE", value_parser = ["warn", "refuse"], default_value = "warn")]
+    #[arg(long, value_name = "MODE", value_parser = ["warn", "refuse"], default_value = "refuse")]
     missing_requests: String,
     /// Queue the Jobs that opt in, and keep their Leases in this namespace
     #[arg(long, value_name = "NAMESPACE", value_parser = namespace_name)]
@@ -88,7 +88,10 @@ struct ServeArgs {
     /// Queue the pods that opt in, and keep their Leases in this namespace
     #[arg(long, value_name = "NAMESPACE", value_parser = namespace_name)]
     queue_pods: Option<String>,
-    /// How long a queued Job or group has to become ready before it queues again; 0s for no limit
+    /// Grant no more GPUs in this pool than the ready, uncordoned nodes have; not with an autoscaler
+    #[arg(long, value_name = "SCOPE")]
+    follow_nodes: Option<String>,
+    /// How long a queued Job or group may lack ready pods before it queues again; 0s for no limit
     #[arg(long, value_name = "DURATION", value_parser = quorate_base::values::duration::parse, default_value = "30m")]
     ready_timeout: u64,
 }
@@ -158,7 +161,7 @@ impl ServeArgs {
         credentials: &Credentials,
     ) -> Result<(), Failure> {
         let file = self.config.as_deref().map(ConfigFile::read).transpose().map_err(Failure::Usage)?;
-        let ConfigFile { resources, log, gpu_types } = file.unwrap_or_default();
+        let ConfigFile { resources, log, gpu_types, pool_share } = file.unwrap_or_default();
         let settings = Settings {
             consumer: format!("kube/{}", self.cluster),
             fails_open: self.fail.eq_ignore_ascii_case("open"),
@@ -173,6 +176,8 @@ impl ServeArgs {
             queue_pods: self.queue_pods.clone(),
             ready_timeout_ms: self.ready_timeout,
             gpu_types,
+            followed_pool: self.follow_nodes.clone(),
+            pool_share,
         };
         let tls = self.tls()?;
         let access = self.kubeconfig.clone().map_or(Access::InCluster, Access::Kubeconfig);

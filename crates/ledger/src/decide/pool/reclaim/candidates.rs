@@ -5,10 +5,11 @@ use std::collections::{BTreeMap, BTreeSet, BinaryHeap};
 
 use ethnum::I256;
 
-use crate::decide::Context;
+use super::choice::{priority_of, units_of};
+use super::notice;
 use crate::decide::pool::forecast::{self, Forecast, Opening};
-use crate::pool::{VictimOrder, View};
-use crate::{HoldId, LogTime, Place, Revision, ScopeId, State};
+use crate::pool::{Loads, VictimOrder};
+use crate::{HoldId, LogTime, Place, ResourceId, Revision, ScopeId, State};
 
 /// Most victims of one search.
 pub(crate) const MAX_VICTIMS: usize = 4096;
@@ -31,6 +32,35 @@ impl Filter {
     pub(super) const ANY: Self = Self { after: None, max_priority: i64::MAX };
 }
 
+/// The holds that a whole search may take.
+#[derive(Clone, Default)]
+pub(super) struct Eligible {
+    /// If set, only the runs that last until then.
+    pub(super) least_end: Option<LogTime>,
+    /// If set, only those that no minimum run time protects then.
+    pub(super) unprotected_at: Option<LogTime>,
+    pub(super) smaller: Option<Smaller>,
+}
+
+#[derive(Clone)]
+pub(super) struct Smaller {
+    pub(super) max_priority: i32,
+    pub(super) max_units: Vec<(ResourceId, i128)>,
+}
+
+impl Eligible {
+    fn allows(&self, state: &State, id: HoldId) -> bool {
+        let lasts = |time| state.job_terms(id).run.is_some_and(|run| run.ends_at >= time);
+        let is_small = |Smaller { max_priority, max_units }: &Smaller| {
+            priority_of(state, id) <= *max_priority
+                && max_units.iter().all(|&(resource, most)| units_of(state, id, resource) <= most)
+        };
+        self.least_end.is_none_or(lasts)
+            && self.unprotected_at.is_none_or(|time| !notice::is_protected(state, id, time))
+            && self.smaller.as_ref().is_none_or(is_small)
+    }
+}
+
 pub(super) struct Query<'q> {
     pub(super) filter: Filter,
     /// Whether a child, or a scope's own holds, are left out.
@@ -49,27 +79,37 @@ pub(super) struct Candidates<'a> {
     /// These may borrow by their bookings alone.
     booked: BTreeSet<Place>,
     pub(super) taken: BTreeSet<HoldId>,
-    /// If set, only the runs that last until then qualify.
-    pub(super) least_end: Option<LogTime>,
+    /// Those that the loads no longer include.
+    gone: &'a BTreeSet<HoldId>,
+    pub(super) eligible: Eligible,
     freed: BTreeMap<Place, i128>,
     heaps: BTreeMap<(Place, Filter), BinaryHeap<Borrower>>,
     cursors: BTreeMap<(Place, Filter), VictimOrder>,
+    /// For `lowest_below`: the next hold of each scope below a place.
+    lowest: BTreeMap<Place, BinaryHeap<Reverse<(VictimOrder, Place)>>>,
     pub(super) work: usize,
     is_cut_off: bool,
 }
 
 impl<'a> Candidates<'a> {
-    pub(super) fn new(Context { state, .. }: Context<'a>, openings: &'a [Opening]) -> Self {
+    pub(super) fn new(
+        state: &'a State,
+        loads: &Loads<'a>,
+        openings: &'a [Opening],
+        gone: &'a BTreeSet<HoldId>,
+    ) -> Self {
         Self {
             state,
             openings,
-            loads: Forecast::new(&state.loads(View::Projected), openings),
+            loads: Forecast::new(loads, openings),
             booked: forecast::booked_places(state, openings),
             taken: BTreeSet::new(),
-            least_end: None,
+            gone,
+            eligible: Eligible::default(),
             freed: BTreeMap::new(),
             heaps: BTreeMap::new(),
             cursors: BTreeMap::new(),
+            lowest: BTreeMap::new(),
             work: 0,
             is_cut_off: false,
         }
@@ -150,6 +190,33 @@ impl<'a> Candidates<'a> {
         found
     }
 
+    /// The hold of the lowest priority, and then the newest, at a place or in the scopes that borrow below it.
+    pub(super) fn lowest_below(&mut self, place: Place, query: &Query<'_>) -> Option<HoldId> {
+        let mut heap = self.lowest.remove(&place).unwrap_or_else(|| {
+            let (mut lines, mut next) = (vec![place], 0);
+            while let Some(&line) = lines.get(next) {
+                lines.extend(self.state.pool.borrowing_children(line).take(MAX_BORROWERS - lines.len()));
+                next += 1;
+            }
+            self.work += lines.len();
+            lines.into_iter().filter_map(|line| self.next_of(line, query.filter)).collect()
+        });
+        let mut found = None;
+        while found.is_none()
+            && let Some(Reverse((_, line))) = heap.pop()
+        {
+            found = self.at(line, query);
+            heap.extend(found.and_then(|_| self.next_of(line, query.filter)));
+        }
+        self.lowest.insert(place, heap);
+        found
+    }
+
+    fn next_of(&self, line: Place, filter: Filter) -> Option<Reverse<(VictimOrder, Place)>> {
+        let next = self.state.pool.next_victim(line, self.cursors.get(&(line, filter)).copied())?;
+        Some(Reverse((next, line)))
+    }
+
     /// Takes the holds that are left once no scope borrows, the lowest priority and the newest first, until a place is
     /// within a ceiling. Only a forced hold or cut leaves it over then. A booking takes none if all would not suffice.
     pub(super) fn take_guaranteed(
@@ -163,21 +230,15 @@ impl<'a> Candidates<'a> {
         let lines: Vec<_> = state.pool.victim_lines().take(MAX_WORK.saturating_sub(self.work) / 2).collect();
         self.work += lines.len();
         let is_below = |line: &Place| line.1 == place.1 && state.path_up(line.0).any(|it| it.id == place.0);
-        let next = |this: &Self, line| {
-            Some(Reverse((
-                state.pool.next_victim(line, this.cursors.get(&(line, query.filter)).copied())?,
-                line,
-            )))
-        };
         let mut heap: BinaryHeap<_> =
-            lines.into_iter().filter(is_below).filter_map(|line| next(self, line)).collect();
+            lines.into_iter().filter(is_below).filter_map(|line| self.next_of(line, query.filter)).collect();
         while self.loads.at(place) > ceiling
             && let Some(Reverse((_, line))) = heap.pop()
         {
             let Some(id) = self.at(line, query) else { continue };
             self.take(id);
             taken.push(id);
-            heap.extend(next(self, line));
+            heap.extend(self.next_of(line, query.filter));
         }
         if is_booking && self.loads.at(place) > ceiling && !self.is_exhausted() {
             for id in taken.drain(..) {
@@ -199,10 +260,10 @@ impl<'a> Candidates<'a> {
             self.cursors
                 .insert((place, filter), if is_senior { VictimOrder::new(priority, 0, 0) } else { order });
             self.work += 1;
-            let lasts = |time| self.state.job_terms(id).run.is_some_and(|run| run.ends_at >= time);
             if !is_senior
                 && !self.taken.contains(&id)
-                && self.least_end.is_none_or(lasts)
+                && !self.gone.contains(&id)
+                && self.eligible.allows(self.state, id)
                 && accepts(self, id)
             {
                 return Some(id);

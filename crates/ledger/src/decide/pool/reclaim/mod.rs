@@ -1,13 +1,14 @@
 //! Preemption: for a waiter, for a booking, or after a cut.
 
 mod candidates;
+mod choice;
 pub(crate) mod entitlement;
+pub(crate) mod notice;
 mod search;
 
-use std::collections::BTreeMap;
+use std::collections::{BTreeMap, BTreeSet};
 
 use self::candidates::{Candidates, Filter, Query};
-use self::search::Search;
 use super::forecast::{self, Forecast, Opening};
 use super::{booking, queue};
 use crate::command::Reclaim;
@@ -20,6 +21,7 @@ use crate::tree::Rule;
 use crate::{Decision, HoldId, LogTime, Place, Rejection, ResourceId, ResourceKind, State, malformed, rules};
 
 pub(crate) use self::candidates::MAX_VICTIMS;
+pub(crate) use self::choice::Situation;
 
 /// The work of deciding one waiter, in steps such as the visit of a scope or a hold.
 pub(crate) const DECISION_STEPS: usize = 8;
@@ -67,7 +69,7 @@ impl Victim {
         until: impl Fn(LogTime) -> LogTime,
     ) -> Decision {
         let change = cx.state.live_hold(self.id).map_or(QueueChange::Earmarked(None), |hold| {
-            let until = until(cx.now.saturating_add(cx.state.tree.notice_of(&hold.lines)));
+            let until = until(notice::end(cx.state, &hold.lines, hold.created_at, cx.now));
             let until = cx.state.job_terms(self.id).run.map_or(until, |run| run.ends_at.min(until));
             QueueChange::Preempted { claimant, until, cause: Some(self.cause) }
         });
@@ -93,12 +95,11 @@ pub(crate) fn claim(cx: Context<'_>, waiter: &Waiter, work: &mut usize) -> Resul
     };
     let notice_ms = if waiter.is_firm() { 0 } else { state.tree.notice_of(&waiter.lines) };
     let openings = forecast::openings_for(cx, state.root_of(waiter.home()), BookingId::MAX, notice_ms);
+    let (loads, gone) = (state.loads(View::Projected), &BTreeSet::new());
+    let situation = Situation { cx, waiter, openings: &openings, loads, time: cx.now, gone };
     let mut search = |least_end| {
-        let mut search = Search::new(cx, waiter, &openings);
-        search.candidates.least_end = least_end;
-        let victims = search.run();
-        *work += search.candidates.work + if probed.is_ok() { 0 } else { DECISION_STEPS };
-        victims
+        *work += if probed.is_ok() { 0 } else { DECISION_STEPS };
+        situation.victims(least_end, work)
     };
     let (victims, paid) = match &probed {
         Ok(_) => (search(None)?, None),
@@ -233,7 +234,8 @@ pub(crate) fn relieve(
     openings: &[Opening],
     work: &mut usize,
 ) -> Vec<HoldId> {
-    let (mut candidates, mut victims) = (Candidates::new(cx, openings), Vec::new());
+    let (loads, gone) = (cx.state.loads(View::Projected), BTreeSet::new());
+    let (mut candidates, mut victims) = (Candidates::new(cx.state, &loads, openings, &gone), Vec::new());
     let query = Query { filter: Filter::ANY, skips: &|_, _| false, accepts: &|_, _| true };
     ceilings.retain(|(place, ceiling)| candidates.loads.at(*place) > *ceiling);
     ceilings.sort_by_key(|(place, _)| std::cmp::Reverse(cx.state.path_up(place.0).count()));

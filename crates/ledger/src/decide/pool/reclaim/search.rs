@@ -1,11 +1,11 @@
 //! The victims of one waiter: they are taken singly until it fits, and then spared in reverse while its rights hold.
 
-use std::collections::BTreeSet;
+use std::collections::{BTreeMap, BTreeSet};
 
-use super::candidates::{Candidates, Filter, Query};
-use super::{NoReclaim, Victim, entitlement};
-use crate::decide::Context;
-use crate::decide::pool::forecast::{self, Forecast, Opening};
+use super::candidates::{Candidates, Eligible, Filter, Query};
+use super::choice::priority_of;
+use super::{NoReclaim, Situation, Victim, entitlement};
+use crate::decide::pool::forecast::{self, Forecast};
 use crate::pool::{Demand, NoticeCause, View, Waiter};
 use crate::{HoldId, Place, ResourceId, ScopeId, State, rules};
 
@@ -13,6 +13,8 @@ pub(super) struct Search<'a> {
     state: &'a State,
     waiter: &'a Waiter,
     demand: Demand,
+    /// The scope below which its priority counts, if that is shared.
+    team: Option<ScopeId>,
     /// The places of its paths, from the root down.
     levels: Vec<Place>,
     ceilings: Vec<(Place, i128)>,
@@ -35,9 +37,11 @@ struct Chosen {
 }
 
 impl<'a> Search<'a> {
-    pub(super) fn new(cx: Context<'a>, waiter: &'a Waiter, openings: &'a [Opening]) -> Self {
+    pub(super) fn new(situation: &Situation<'a>, eligible: Eligible) -> Self {
+        let &Situation { cx, waiter, openings, ref loads, time, gone } = situation;
         let (state, demand) = (cx.state, waiter.demand(&cx.state.tree));
-        let mut candidates = Candidates::new(cx, openings);
+        let mut candidates = Candidates::new(state, loads, openings, gone);
+        candidates.eligible = eligible;
         let before = candidates.loads.clone().with(&demand, -i128::from(waiter.is_claimant()));
         candidates.loads = before.clone().with(&demand, 1);
         candidates.taken.insert(waiter.id);
@@ -47,8 +51,9 @@ impl<'a> Search<'a> {
         let over = ceilings.iter().filter(|(place, ceiling)| candidates.loads.exceeds(*place, *ceiling));
         let short: BTreeSet<_> = over.map(|(place, _)| place.1).collect();
         let released = state.pool.history(state.root_of(waiter.home())).map_or(0, |it| it.released);
-        let is_backing_off =
-            demand.iter().filter_map(|it| state.pool.history(it.0.0)).any(|it| it.preempted > released);
+        // An estimate looks at the times when jobs end, which also ends a backoff.
+        let is_backing_off = time == cx.now
+            && demand.iter().filter_map(|it| state.pool.history(it.0.0)).any(|it| it.preempted > released);
         let wanted =
             ceilings.iter().filter(|(it, most)| is_backing_off && state.load_at(*it, View::Wanted) > *most);
         let tested = wanted.map(|(place, _)| place.1).chain(short.iter().copied()).collect();
@@ -57,6 +62,7 @@ impl<'a> Search<'a> {
             state,
             waiter,
             demand,
+            team: state.tree.priority_team(waiter.home()),
             levels,
             ceilings,
             before,
@@ -66,6 +72,16 @@ impl<'a> Search<'a> {
             candidates,
             victims,
         }
+    }
+
+    /// The units that it lacks of each short resource, before any victim.
+    pub(super) fn shortfalls(&self) -> Vec<(ResourceId, i128)> {
+        let mut lacking = BTreeMap::new();
+        for &(place, ceiling) in self.ceilings.iter().filter(|(place, _)| self.short.contains(&place.1)) {
+            let most = lacking.entry(place.1).or_insert(0);
+            *most = self.candidates.loads.room(place, ceiling).saturating_neg().max(*most);
+        }
+        lacking.into_iter().collect()
     }
 
     /// Empty if it fits once the present victims have left.
@@ -105,8 +121,13 @@ impl<'a> Search<'a> {
         self.full().any(|full| self.state.is_below(place, full))
     }
 
-    fn is_done(&self) -> bool {
+    pub(super) fn is_done(&self) -> bool {
         self.full().next().is_none() && !self.demand.iter().any(|(line, _)| self.gains_by_priority(*line))
+    }
+
+    /// The place whose holds the priority of a line is compared with.
+    fn priority_place(&self, line: Place) -> Place {
+        (self.team.filter(|team| self.state.is_within(line.0, *team)).unwrap_or(line.0), line.1)
     }
 
     /// A scope that borrowed more by priority would be reclaimed from, in a loop.
@@ -116,8 +137,9 @@ impl<'a> Search<'a> {
             let asked: i128 = self.demand.iter().filter(|it| it.0 == line).map(|it| it.1).sum();
             self.state.load_at(line, View::Promised) > 0 && asked > self.candidates.freed(line)
         };
+        let team = self.priority_place(line);
         self.tested.contains(&line.1)
-            && (self.candidates.loads.at(line) > self.before.at(line).max(self.state.tree.guarantee_at(line))
+            && (self.candidates.loads.at(team) > self.before.at(team).max(self.state.tree.guarantee_at(team))
                 || self.is_backing_off && grows_beside_children())
             && self.tested.iter().any(|resource| self.state.is_shared((line.0, *resource)))
             && self.victims.iter().rev().any(|it| it.cause == NoticeCause::Priority)
@@ -227,7 +249,12 @@ impl<'a> Search<'a> {
     fn guest(&mut self, level: Place) -> Option<HoldId> {
         let filter = Some(Filter { after: Some(self.waiter.seniority), ..Filter::ANY });
         let filter = filter.filter(|_| self.has_guests() && !self.is_backing_off)?;
-        self.beside(level, filter, &|_, _| true).or_else(|| {
+        let (state, team, priority) = (self.state, self.team, self.waiter.priority());
+        let is_senior_teammate = |id| {
+            let is_in_team = |team| state.demand_of(id).iter().any(|(line, _)| state.is_within(line.0, team));
+            team.is_some_and(is_in_team) && priority_of(state, id) > priority
+        };
+        self.beside(level, filter, &|_, id| !is_senior_teammate(id)).or_else(|| {
             let is_own =
                 self.demand.iter().any(|(line, _)| *line == level) && self.candidates.borrowed(level) > 0;
             let max_priority = self.waiter.priority().into();
@@ -241,8 +268,29 @@ impl<'a> Search<'a> {
         let open: Vec<_> = lines()
             .filter(|it| is_at_home && (self.is_below_full(*it) || self.gains_by_priority(*it)))
             .collect();
-        let filter = Filter { max_priority: i64::from(self.waiter.priority()) - 1, ..Filter::ANY };
-        open.into_iter().find_map(|line| self.own(line, filter))
+        let filter = Filter { max_priority: self.waiter.max_outranked(&self.state.tree), ..Filter::ANY };
+        open.into_iter().find_map(|line| match self.team {
+            Some(_) => self.teammate(line, filter),
+            None => self.own(line, filter),
+        })
+    }
+
+    /// Under a full limit within the team, such as the user's own, only the holds below that limit help.
+    fn teammate(&mut self, line: Place, filter: Filter) -> Option<HoldId> {
+        let (state, team) = (self.state, self.priority_place(line));
+        let is_top = |place: &Place| *place == team || self.full().any(|full| full == *place);
+        let top = state.places_up(line).find(is_top)?;
+        let accepts = &|candidates: &Candidates<'_>, id| {
+            state.demand_of(id).into_iter().filter(|(other, _)| state.is_below(*other, top)).any(
+                |(other, _)| {
+                    let mut side = state.places_up(other).take_while(|place| !state.is_below(line, *place));
+                    side.all(|place| candidates.borrowed(place) > 0)
+                },
+            )
+        };
+        // The user's own holds count even within a guarantee, where no search for borrowers finds them.
+        let query = Query { filter, skips: &|_, _| false, accepts };
+        self.candidates.lowest_below(top, &query).or_else(|| self.own(line, filter))
     }
 
     fn own(&mut self, line: Place, filter: Filter) -> Option<HoldId> {
@@ -282,7 +330,7 @@ impl<'a> Search<'a> {
         match self.borrowing_line(level) {
             _ if self.is_backing_off && self.has_guests() => NoReclaim::Backoff,
             _ if self.demand.iter().any(|(line, _)| *line == full) => NoReclaim::OwnLimit(resource),
-            Some(line) if self.is_held_by_siblings(line, level) => {
+            Some(line) if self.team.is_none() && self.is_held_by_siblings(line, level) => {
                 let mut lines = self.contested(level, &self.short).into_iter();
                 NoReclaim::NoGuarantee(lines.find(|it| !self.is_within_guarantee(*it)).unwrap_or(line).1)
             }

@@ -92,6 +92,16 @@ impl Judge {
             QueueChange::Preempted { cause, claimant, until } if change.is_preemption() => {
                 ensure!(self.state.preemptible(hold).is_some(), "only preemptible holds are victims", hold);
                 ensure!(until <= event.time + self.notice_ms, "no tenant lengthens a notice", hold);
+                let (live, run) = (self.state.live_hold(hold).unwrap(), self.state.job_terms(hold).run);
+                let pool = self.state.trees().next().unwrap();
+                let min_runs =
+                    live.lines.iter().filter_map(|it| pool.quota(it.resource)?.policy.sharing().min_run_ms);
+                let earliest = min_runs.map(|ms| live.created_at + ms).chain([0]).max().unwrap();
+                ensure!(
+                    until >= earliest.min(run.map_or(LogTime::MAX, |run| run.ends_at)),
+                    "a hold gets its minimum run time",
+                    hold
+                );
                 self.trace.push((event.time, hold, false));
                 if cause == Some(NoticeCause::Booking) {
                     let is_due = self
@@ -125,14 +135,14 @@ impl Judge {
                 model.path(line).take_while(|it| *it != after.side(line, claimant).0).all(borrows)
             });
             ensure!(is_borrower, "a hold within its guarantee is no victim of another scope", victim.id);
+            let is_outranked = victim.priority
+                < claimant.priority + i32::from(claimant.is_firm && after.shares_priority(claimant));
             if self.appointed.get(&id).is_some_and(|appointed| self.admitted[&victim.id] > *appointed) {
                 self.count("an evicted guest");
-            } else if after.is_at_home_of(victim, claimant) {
-                ensure!(
-                    victim.priority < claimant.priority,
-                    "a scope preempts only its lower priorities",
-                    victim.id
-                );
+            } else if after.has_scope_of(victim, claimant)
+                || is_outranked && after.is_at_home_of(victim, claimant)
+            {
+                ensure!(is_outranked, "a scope preempts only its lower priorities", victim.id);
                 self.count("a victim by priority");
             } else {
                 let sides = claimant

@@ -132,7 +132,7 @@ impl Trial {
         match (verb, granted, arguments.key("booking")) {
             // Only the pool and its teams can lengthen a notice.
             ("quota", Some(_), _) if arguments.word(0).unwrap().split('/').count() <= 2 => {
-                self.judge.notice_ms = self.judge.notice_ms.max(span("notice"));
+                self.judge.notice_ms = self.judge.notice_ms.max(span("notice")).max(span("min_run"));
             }
             ("book", Some(id), _) => {
                 let latest = self.now + self.judge.notice_ms.max(span("start_in"));

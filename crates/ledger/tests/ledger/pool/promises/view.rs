@@ -1,7 +1,7 @@
 //! The terms of the promises, computed from rows alone.
 
 use quorate_ledger::pool::Earmark;
-use quorate_ledger::{LogTime, Name, State};
+use quorate_ledger::{LogTime, Name, Scope, ScopeId, State};
 
 use super::super::model::{Job, Model, Place};
 
@@ -12,6 +12,8 @@ pub struct View {
     /// Each alternative of each waiter.
     pub choices: Vec<Job>,
     lasting: Vec<Job>,
+    /// The scopes at and below one that shares priority. The generator makes one such team.
+    team: Vec<ScopeId>,
     /// Places cycle through so many.
     resources: usize,
 }
@@ -44,7 +46,16 @@ impl View {
         });
         let choices = choices.filter(|it| !it.lines.is_empty());
         let lasting = model.holds.iter().filter(|hold| state.hold_flags(hold.id).lasting).cloned();
+        let shares = |scope: &Scope| {
+            scope
+                .accounts()
+                .iter()
+                .filter_map(|it| it.quota.as_ref())
+                .any(|it| it.policy.sharing().shared_priority)
+        };
+        let scopes = (0..model.nodes.len()).map(|place| model.scope(place));
         Self {
+            team: scopes.filter(|scope| state.path_up(*scope).any(shares)).collect(),
             bookings: bookings.collect(),
             choices: choices.collect(),
             lasting: lasting.collect(),
@@ -129,8 +140,17 @@ impl View {
         self.fits(waiter, &self.firm_loads(self.lasting.iter().chain(&self.bookings).chain([waiter])))
     }
 
-    pub fn is_at_home_of(&self, one: &Job, other: &Job) -> bool {
+    pub fn shares_priority(&self, job: &Job) -> bool {
+        self.team.contains(&self.model.scope(job.lines[0].0))
+    }
+
+    pub fn has_scope_of(&self, one: &Job, other: &Job) -> bool {
         self.model.scope(one.lines[0].0) == self.model.scope(other.lines[0].0)
+    }
+
+    /// Whether their priorities are compared.
+    pub fn is_at_home_of(&self, one: &Job, other: &Job) -> bool {
+        self.has_scope_of(one, other) || self.shares_priority(one) && self.shares_priority(other)
     }
 
     /// Among the waiters of its scope that ask for one of its contended resources, or all if it has none.

@@ -47,6 +47,8 @@ pub struct World {
     rng: SmallRng,
     pub trial: Trial,
     extends_bookings: bool,
+    shares_priority: bool,
+    has_min_run: bool,
     /// The first so many of `JOB_RESOURCES` are asked for.
     resources: usize,
     has_budget: bool,
@@ -65,6 +67,8 @@ impl World {
         Self {
             trial: Trial::new(seed % 32 == 1),
             extends_bookings: seed % 3 == 1,
+            shares_priority: seed % 5 >= 3,
+            has_min_run: seed % 7 == 4,
             resources: [1, 2, 2, 5, 5][rng.random_range(0..5)],
             has_budget: rng.random_ratio(1, 4),
             scopes: Vec::new(),
@@ -126,7 +130,8 @@ impl World {
             self.set_up(&format!("price {name} 60 per_hour"))?;
         }
         for (name, size) in resources.iter().copied().zip(sizes).chain([("air", 1_000_000)]) {
-            self.set_up(&format!("quota acme {name} {size} notice={notice}m half_life=10m"))?;
+            let min_run = if self.has_min_run && name == "gpu" { " min_run=4m" } else { "" };
+            self.set_up(&format!("quota acme {name} {size} notice={notice}m half_life=10m{min_run}"))?;
         }
         // Each scope with the guarantees that it has left for its children, and its limits.
         let mut scopes = vec![("acme".to_owned(), sizes, sizes)];
@@ -154,6 +159,9 @@ impl World {
         if self.has_budget {
             let budget = self.pick(&["100 period=10m", "40 period=7m", "300"]);
             self.set_up(&format!("quota {PAYER} cost_usd {budget}"))?;
+        }
+        if self.shares_priority {
+            self.set_up("patch acme/a air shared_priority=true")?;
         }
         self.set_up("init_auth root")?;
         let role = self.pick(&["manager", "admin"]);

@@ -220,7 +220,7 @@ pub(super) async fn replace(call: Call) -> Answer {
     // Only a mask clears label caps.
     let has_label_caps = policy_of(&call).1.iter().any(|field| field == "label_caps");
     let update_mask = has_label_caps
-        .then(|| FieldMask { paths: PolicyField::named().map(|(_, name)| name.to_owned()).collect() });
+        .then(|| FieldMask { paths: PolicyField::whole_mask().map(|(_, name)| name.to_owned()).collect() });
     change(&call, v1::SetQuotaRequest { policy, update_mask, ..command_of(&call)? }, None).await
 }
 

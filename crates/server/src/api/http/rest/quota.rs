@@ -85,6 +85,8 @@ pub(super) fn flatten(service: &Service, quota: v1::Quota, revision: u64) -> res
         notice_ms: policy.notice_ms,
         max_run_ms: policy.max_run_ms,
         half_life_ms: policy.half_life_ms,
+        min_run_ms: policy.min_run_ms,
+        shared_priority: policy.shared_priority,
         auto_approve: policy.auto_approve.map(|bounds| *bounds),
         raised: quota.raised,
         share: quota.share,

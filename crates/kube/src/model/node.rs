@@ -1,0 +1,51 @@
+//! The fields that are read of a node.
+
+use quorate_base::values::kubernetes::quantity;
+use serde::Deserialize;
+
+use super::gpu_types::is_gpu;
+use super::object::{Condition, Texts};
+use super::usage::Amounts;
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Node {
+    pub metadata: Metadata,
+    spec: Spec,
+    status: Status,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+pub(crate) struct Metadata {
+    pub name: String,
+    pub labels: Texts,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Spec {
+    unschedulable: bool,
+}
+
+#[derive(Default, Deserialize)]
+#[serde(default)]
+struct Status {
+    allocatable: Texts,
+    conditions: Vec<Condition>,
+}
+
+impl Node {
+    /// Whether it is ready and not cordoned.
+    pub(crate) fn is_usable(&self) -> bool {
+        !self.spec.unschedulable
+            && self.status.conditions.iter().any(|it| it.kind == "Ready" && it.status == "True")
+    }
+
+    /// Its GPUs, as the requests of a pod that takes them all.
+    pub(crate) fn gpus(&self) -> Amounts {
+        let all = self.status.allocatable.iter();
+        let requests = all.filter_map(|(name, amount)| Some((format!("requests.{name}"), quantity(amount)?)));
+        requests.filter(|(name, _)| is_gpu(name)).collect()
+    }
+}
