@@ -109,6 +109,67 @@ scenario("an edit keeps the sharing fields that it does not change", {}, async (
   assert.deepEqual([max_run_ms, half_life_ms], [3_600_000, undefined]);
 });
 
+const SHARE_PRIORITY = "Share priority across the scopes below";
+
+scenario("an operator sets and clears a minimum run and shared priority", {}, async (page, node) => {
+  await pool(node);
+  await page.goto(quotaPage("pool"));
+  await button(page, "Edit policy").click();
+  await field(page, "Minimum run").fill("30m");
+  await field(page, SHARE_PRIORITY).check();
+  await triesCommand(page, node, /--min-run 30m --shared-priority=true/);
+  await confirm(page, "Apply");
+  await sees(card(page, "Policy"), /Minimum run\s*30m/, /Priority\s*shared/);
+
+  await button(page, "Edit policy").click();
+  assert.equal(await field(page, "Minimum run").inputValue(), "30m");
+  await field(page, "Minimum run").fill("");
+  await field(page, SHARE_PRIORITY).uncheck();
+  await triesCommand(page, node, /--min-run none --shared-priority=false/);
+  await confirm(page, "Apply");
+  const { min_run_ms, shared_priority } = await readQuota(node, "pool");
+  assert.equal(min_run_ms, undefined);
+  assert(!shared_priority);
+});
+
+scenario(
+  "a minimum run below the pool is refused with the reason",
+  { expected: /status of 400/ },
+  async (page, node) => {
+    await pool(node);
+    await page.goto(quotaPage("pool/a"));
+    await button(page, "Edit policy").click();
+    await field(page, "Minimum run").fill("30m");
+    await sees(page.getByRole("dialog"), "applies to a whole pool; set it on pool");
+  },
+);
+
+// A cluster that is not yet upgraded refuses any request that names one of them.
+scenario("a minimum run and shared priority are sent only when they change", {}, async (page, node) => {
+  await pool(node, { shared_priority: true });
+  const bodySent = async (method: string, action: string) => {
+    const [request] = await Promise.all([
+      page.waitForRequest((request) => request.method() === method),
+      confirm(page, action),
+    ]);
+    return request.postData() ?? "";
+  };
+  await page.goto(quotaPage("pool/b"));
+  await button(page, "Edit policy").click();
+  await field(page, "Guarantee").fill("7");
+  assert.doesNotMatch(await bodySent("PATCH", "Apply"), /min_run|shared_priority/);
+  assert.equal((await readQuota(node, "pool/b")).shared_priority, true);
+
+  await node.call("POST", "/scopes", { path: "lab" });
+  await page.goto("/#/quotas");
+  await button(page, "New quota").click();
+  const dialog = page.getByRole("dialog");
+  await field(dialog, "Scope").fill("lab");
+  await field(dialog, "Resource").selectOption("vcpus");
+  await field(dialog, "Limit").fill("4");
+  assert.doesNotMatch(await bodySent("PUT", "Create"), /min_run|shared_priority/);
+});
+
 scenario("an operator sees when a waiter starts, and changes its priority", { expected }, async (page, node) => {
   await pool(node);
   await reserve(node, "pool/a", "8", { job: "train", run: "4h" });

@@ -2117,6 +2117,8 @@ export interface components {
       half_life_ms?: number;
       auto_approve?: components["schemas"]["AutoApprove"];
       cap_changes: string[];
+      min_run_ms?: number;
+      shared_priority: boolean;
     };
     Posting: {
       scope_id: number;
@@ -2332,6 +2334,8 @@ export interface components {
       half_life_ms?: number;
       auto_approve?: components["schemas"]["AutoApprove"];
       raised?: components["schemas"]["Raise"];
+      min_run_ms?: number;
+      shared_priority: boolean;
       notes: string[];
       obtainable?: string;
       hidden_limit: boolean;

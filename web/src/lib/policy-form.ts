@@ -28,8 +28,10 @@ export function textsOf(policy: Partial<Policy> = {}) {
     lend: policy.lend ?? "",
     weight: policy.weight ?? "",
     notice: notice(policy.notice_ms),
+    min_run: duration(policy.min_run_ms),
     max_run: duration(policy.max_run_ms),
     half_life: duration(policy.half_life_ms),
+    shared_priority: flag(policy.shared_priority),
     enforcement: String(policy.enforcement ?? "enforce"),
     on_reduce: String(policy.on_reduce ?? "freeze"),
     overcommit: policy.overcommit === "1" ? "" : (policy.overcommit ?? ""),
@@ -52,7 +54,7 @@ export function textsOf(policy: Partial<Policy> = {}) {
 export type PolicyTexts = ReturnType<typeof textsOf>;
 export type PolicyField = keyof PolicyTexts;
 
-const SWITCHES = ["carry_overage", "rate_refund", "count_denials", "allow_transfer"];
+const SWITCHES = ["carry_overage", "rate_refund", "count_denials", "shared_priority", "allow_transfer"];
 const SEPARATORS: Partial<Record<PolicyField, RegExp>> = { caps: /,?\s+/, label_caps: /\s*\n\s*/ };
 
 export const AUTOSCALE_DEFAULTS = { up_percent: "80", down_percent: "30", for: "5m", step: "25%", cooldown: "10m" };
@@ -76,7 +78,10 @@ function autoscaleOf(texts: PolicyTexts): Autoscale | null {
   return { min: text("min"), max: text("max"), ...AUTOSCALE_DEFAULTS, ...given, shadow: text("shadow") !== "" };
 }
 
-/** Only the fields that differ, so that the rest of a policy stays as it is. */
+/**
+ * Only the fields that differ, so that the rest of a policy stays as it is. A cluster that is not yet upgraded also
+ * refuses a request that names a newer field, even to clear it.
+ */
 export function patchOf(texts: PolicyTexts, before = textsOf()): PolicyPatch {
   const patch: PolicyPatch = {};
   for (const name of Object.keys(texts) as PolicyField[]) {

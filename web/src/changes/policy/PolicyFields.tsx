@@ -14,7 +14,7 @@ export function PolicyFields({ form, kind }: { form: Form<PolicyField>; kind: Re
   const { field, lines, select, check, text } = form;
   const uses = (...names: PolicyField[]) => names.some((name) => text(name) !== UNSET[name]);
   const hasPeriod = uses("period", "caps", "label_caps", "anchor", "tz", "rollover", "carry_overage");
-  const hasShare = uses("guarantee", "lend", "weight", "notice", "max_run", "half_life");
+  const hasShare = uses("guarantee", "lend", "weight", "notice", "min_run", "max_run", "half_life", "shared_priority");
   return (
     <>
       <div class="fields">{field("limit", "Limit", "An amount, unlimited or inherit")}</div>
@@ -41,8 +41,10 @@ export function PolicyFields({ form, kind }: { form: Form<PolicyField>; kind: Re
           {field("lend", "Lending limit", "all")}
           {field("weight", "Weight", "1")}
           {field("notice", "Notice", "inherited")}
+          {field("min_run", "Minimum run", "only on a pool")}
           {field("max_run", "Longest run", "none")}
           {field("half_life", "Half-life", "inherited")}
+          {check("shared_priority", "Share priority across the scopes below")}
         </Section>
       )}
       <Section title="Rate limit" isUsed={uses("rate", "rate_burst", "rate_refund", "count_denials")}>
