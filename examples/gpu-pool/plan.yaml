@@ -1,25 +1,37 @@
-# Three teams share 64 GPUs and 512 CPUs. The resources are built in, and Kubernetes and Slurm count under these names.
+# Three teams share 32 H100s and 32 A100s. A job counts under its type and under the total, concurrent_gpus.
+resources:
+  - {name: h100_gpus, unit: GPU, kind: capacity}
+  - {name: a100_gpus, unit: GPU, kind: capacity}
 scopes:
   - path: pool
     quotas:
-      - {resource: concurrent_gpus, policy: {limit: 64, notice: 5m}}
-      - {resource: vcpus, policy: {limit: 512, notice: 5m}}
-      - {resource: cost_usd, policy: {limit: 100000, period: month}}
+      # For real jobs, add `min_run: 30m` to both types. Without it, you need not wait to see a reclaim.
+      - {resource: h100_gpus, policy: {limit: 32, notice: 5m}}
+      - {resource: a100_gpus, policy: {limit: 32, notice: 5m}}
+      - {resource: concurrent_gpus, policy: {limit: 64}}
+      - {resource: vcpus, policy: {limit: 1024}}
   - path: pool/vision
     quotas:
-      - {resource: concurrent_gpus, policy: {limit: inherit, guarantee: 32, weight: 2}}
-      - {resource: vcpus, policy: {limit: inherit, guarantee: 256, weight: 2}}
-      - {resource: cost_usd, policy: {limit: 50000, period: month}}
+      - {resource: h100_gpus, policy: {limit: inherit, guarantee: 16, weight: 2}}
+      - {resource: a100_gpus, policy: {limit: inherit, guarantee: 16, weight: 2}}
+      - {resource: concurrent_gpus, policy: {limit: inherit, shared_priority: true}}
+      - {resource: gpu_hours, policy: {limit: 20000, period: month}}
   - path: pool/speech
     quotas:
-      - {resource: concurrent_gpus, policy: {limit: inherit, guarantee: 16}}
-      - {resource: vcpus, policy: {limit: inherit, guarantee: 128}}
-      - {resource: cost_usd, policy: {limit: 25000, period: month}}
+      - {resource: h100_gpus, policy: {limit: inherit, guarantee: 8}}
+      - {resource: a100_gpus, policy: {limit: inherit, guarantee: 8}}
+      - {resource: concurrent_gpus, policy: {limit: inherit, shared_priority: true}}
+      - {resource: gpu_hours, policy: {limit: 10000, period: month}}
   - path: pool/serving
     quotas:
-      - {resource: concurrent_gpus, policy: {limit: 24, guarantee: 16, lend: 8}}
-      - {resource: vcpus, policy: {limit: 192, guarantee: 128, lend: 64}}
-      - {resource: cost_usd, policy: {limit: 25000, period: month}}
+      - {resource: h100_gpus, policy: {limit: inherit, guarantee: 8, lend: 4}}
+      - {resource: a100_gpus, policy: {limit: inherit, guarantee: 8, lend: 4}}
+      - {resource: gpu_hours, policy: {limit: 12000, period: month}}
+templates:
+  - {name: researcher, quotas: [{resource: concurrent_gpus, policy: {limit: 32}}]}
+rules:
+  - {scope: pool/vision, name: researchers, pattern: "*", template: researcher, auto_create: 1000}
+  - {scope: pool/speech, name: researchers, pattern: "*", template: researcher, auto_create: 1000}
 prices:
-  - {resource: concurrent_gpus, scope: pool, amount: 1.50, per_hour: true}
-  - {resource: vcpus, scope: pool, amount: 0.03, per_hour: true}
+  - {resource: concurrent_gpus, scope: pool, amount: 1, per_hour: true, into: gpu_hours}
+  - {resource: gpu_hours, scope: pool, amount: 1.50}

@@ -34,7 +34,7 @@ if [[ -n $kubernetes ]]; then "$QUORATE_ROOT/scripts/tools.sh" --kubernetes; fi
 start_ledger
 cp "$HERE/plan.yaml" .
 
-tell "The plan guarantees 32 of 64 GPUs to vision, and 16 each to speech and serving. Each team has CPUs and a budget."
+tell "The plan has 32 H100s and 32 A100s. Of each type, it guarantees 16 to vision, and 8 each to speech and serving."
 show admin apply -f plan.yaml
 create_key ops viewer pool
 
@@ -46,8 +46,10 @@ else
     source "$HERE/story/processes.sh"
 fi
 
-tell "Each team has paid for the time that its jobs ran."
-show ops cost report pool --by scope --by resource
-for line in pool/{vision,speech}" +"{concurrent_gpus,vcpus}; do printed "$line .*[1-9]"; done
+tell "Each researcher's GPU hours were charged to the team's budget."
+for researcher in vision/ada speech/kim; do
+    show ops cost report "pool/${researcher%/*}" --by scope --by resource
+    printed "pool/$researcher +gpu_hours .*[1-9]"
+done
 
 if [[ -n $keep ]]; then keep_running "${hints[@]}"; fi

@@ -1,4 +1,4 @@
-# Each replica queues by itself.
+# In a queued namespace, each replica queues by itself.
 apiVersion: apps/v1
 kind: Deployment
 metadata:
@@ -11,7 +11,8 @@ spec:
     metadata:
       labels:
         app: serve
-        quorate.io/queue: "true"
+      annotations:
+        quorate.io/gpu-types: h100_gpus
     spec:
       containers:
         - name: main
@@ -19,4 +20,4 @@ spec:
           command: [sleep, infinity]
           resources:
             requests: {cpu: 32}
-            limits: {nvidia.com/gpu: 8}
+            limits: {nvidia.com/gpu: 4}

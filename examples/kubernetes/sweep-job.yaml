@@ -1,22 +1,23 @@
-# Borrows idle GPUs, and is suspended when their owner wants them. See docs/integrations/kubernetes-jobs.md.
+# Borrows idle H100s, and is suspended when their owner wants them. Its namespace makes it queued and preemptible.
+# See docs/integrations/kubernetes-jobs.md.
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: sweep
-  labels:
-    quorate.io/queue: "true"
   annotations:
-    quorate.io/preemptible: "true"
+    quorate.io/gpu-types: h100_gpus
 spec:
   parallelism: 6
   completions: 6
   template:
     spec:
       restartPolicy: Never
+      # As long as the pool's notice, so the pods get SIGTERM as soon as the Job is preempted.
+      terminationGracePeriodSeconds: 300
       containers:
         - name: main
           image: busybox
-          command: [sleep, "3600"]
+          command: [sh, -c, "trap 'exit 143' TERM; sleep 3600 & wait"]
           resources:
             requests: {cpu: 32}
-            limits: {nvidia.com/gpu: 8}
+            limits: {nvidia.com/gpu: 4}

@@ -1,11 +1,11 @@
-# Waits for 16 GPUs, and is never preempted. See docs/integrations/kubernetes-jobs.md.
+# Waits for 8 H100s, and is never preempted. See docs/integrations/kubernetes-jobs.md.
 apiVersion: batch/v1
 kind: Job
 metadata:
   name: train
-  labels:
-    quorate.io/queue: "true"
   annotations:
+    quorate.io/gpu-types: h100_gpus
+    quorate.io/preemptible: "false"
     quorate.io/priority: "10"
 spec:
   parallelism: 2
@@ -19,4 +19,4 @@ spec:
           command: [sleep, "3600"]
           resources:
             requests: {cpu: 32}
-            limits: {nvidia.com/gpu: 8}
+            limits: {nvidia.com/gpu: 4}

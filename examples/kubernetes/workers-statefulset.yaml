@@ -12,10 +12,10 @@ spec:
     metadata:
       labels:
         app: workers
-        quorate.io/queue: "true"
         quorate.io/group: workers
         quorate.io/group-size: "7"
       annotations:
+        quorate.io/gpu-types: h100_gpus
         quorate.io/preemptible: "true"
     spec:
       # As long as the pool's notice, so the pods get SIGTERM as soon as they are preempted.
@@ -26,4 +26,4 @@ spec:
           command: [sh, -c, "trap exit TERM; sleep infinity & wait"]
           resources:
             requests: {cpu: 32}
-            limits: {nvidia.com/gpu: 8}
+            limits: {nvidia.com/gpu: 4}

@@ -14,6 +14,7 @@ import pytest
 from nodes import Nodes
 
 EXAMPLES = Path(__file__).parents[2] / "examples"
+THREE_TEAMS = Path(__file__).with_name("three_teams.yaml")
 DENIED = 3
 
 
@@ -77,8 +78,8 @@ def closed_with(node, plan):
     node.run("apply", "-f", plan)
 
 
-def test_a_team_of_the_pool_example_gets_its_gpus_by_the_advice(node):
-    closed_with(node, EXAMPLES / "gpu-pool/plan.yaml")
+def test_a_team_of_a_pool_gets_its_gpus_by_the_advice(node):
+    closed_with(node, THREE_TEAMS)
     speech, serving = Tenant.of(node, "pool/speech"), Tenant.of(node, "pool/serving")
     job = ("reserve", "pool/speech:concurrent_gpus=20", "--ttl", "1h", "--name", "train-7")
     lower = ("quota", "set", "pool/vision", "concurrent_gpus", "--guarantee")
@@ -99,6 +100,19 @@ def test_a_team_of_the_pool_example_gets_its_gpus_by_the_advice(node):
     report = node.run("report", "compliance", "pool", "--format", "csv", code=None).stdout
     assert "guarantee 20 for good" in report
     assert "not in the export" not in report
+
+
+def test_a_researcher_of_the_pool_example_gets_a_higher_limit_and_guarantee_by_the_advice(node):
+    closed_with(node, EXAMPLES / "gpu-pool/plan.yaml")
+    vision = Tenant.of(node, "pool/vision")
+
+    def job(kind, gpus):
+        return "reserve", *(f"pool/vision/ada:{name}_gpus={gpus}" for name in (kind, "concurrent")), "--ttl", "1h"
+
+    lower = ("quota", "set", "pool/speech", "a100_gpus", "--guarantee", "4")
+    assert vision.follow(*job("a100", 20), make_room=lower) == ""
+    assert vision.follow(*job("h100", 16)) == ""
+    assert vision.followed == {"borrow": 1, "guarantee": 1, "limit": 1}
 
 
 def test_a_user_of_the_gateway_example_gets_past_each_cap_and_an_empty_wallet_shows_no_tokens(node):
@@ -140,7 +154,7 @@ def test_nested_limits_are_advised_from_the_top_and_beside_an_open_request(node)
 
 
 def test_a_team_is_told_of_its_own_booking(node):
-    closed_with(node, EXAMPLES / "gpu-pool/plan.yaml")
+    closed_with(node, THREE_TEAMS)
     node.run("booking", "create", "pool/speech:concurrent_gpus=16", "--from", "+1h", "--until", "+2h")
     speech, job = Tenant.of(node, "pool/speech"), ("reserve", "pool/speech:concurrent_gpus=8")
     denial = speech.denial(*job)
@@ -155,7 +169,9 @@ def random_policies(rng):
     gpus = f"limit: {limit}" + (f", guarantee: {guarantee}" if guarantee else "")
     money = [f"limit: {rng.randint(10, 60)}", "period: month"]
     money += [term for term in ("caps: [8/day, 25/week]", 'label_caps: ["4/day,model=large"]') if rng.random() < 0.6]
-    return f"[{{resource: concurrent_gpus, policy: {{{gpus}}}}}, {{resource: cost_usd, policy: {{{', '.join(money)}}}}}]"
+    return (
+        f"[{{resource: concurrent_gpus, policy: {{{gpus}}}}}, {{resource: cost_usd, policy: {{{', '.join(money)}}}}}]"
+    )
 
 
 @pytest.mark.parametrize("trees", [6, 100])

@@ -48,31 +48,55 @@ def blocked(nodes: Nodes, *flags: str) -> Iterator[tuple[subprocess.Popen[bytes]
 def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Nodes], tmp_path: Path) -> None:
     node = closed("")
     output = run_guide("docs/guides/gpu-pool.md", node.env, tmp_path)
-    assert output.count("a preemptible request would fit") == 1, output
-    assert re.findall(r"would displace hold \d+: (\S+),", output) == ["pool/vision:concurrent_gpus=16"], output
-    assert re.findall(r"(?m)^(?:share|position|standing|victim) +(.*)", output) == [
-        "guaranteed 32, borrowed 24, idle 0",
-        "1",
-        "firm, entitled, claimant",
-    ], output
-    for text in ("preempted with notice until", "reached its deadline", "serving has its 16", "the launch is on"):
+    assert yaml.safe_load((tmp_path / "plan.yaml").read_text()) == yaml.safe_load(PLAN.read_text())
+    assert re.findall(r"would displace hold \d+: ([^:]+):", output) == ["pool/vision/bob"], output
+    assert re.search(r"(?m)^share +guaranteed 16, borrowed 12, idle 0", output), output
+    assert re.search(r"(?m)^standing +firm, entitled, claimant", output), output
+    for text in (
+        "a preemptible request would fit",
+        "preempted with notice until",
+        "reached its deadline",
+        "pool/vision/ada has no room for 24 concurrent_gpus",
+        "serving has its 8",
+        "alternative 1: pool/speech/lee:a100_gpus=8 pool/speech/lee:concurrent_gpus=8",
+        "the launch is on",
+    ):
         assert text in output, output
-    assert len(re.findall(r"preempted hold \d+ of \S+ for hold \d+, with notice until", output)) == 2, output
+    assert re.search(r"estimated by \S+ \(in (3 h 5|4 h)", output), output
+    assert re.search(r"pool/vision/bob +gpu_hours", output), output
+    # The sweep, the evaluation and the job under `run`.
+    assert len(re.findall(r"preempted hold \d+ of \S+ for hold \d+, with notice until", output)) == 3, output
     held = [(hold["key"], hold["lines"][0]["held"]) for hold in holds(node)]
-    assert held == [("train", "32"), ("asr", "16")]
+    assert held == [("train", "16"), ("asr", "8")]
     history = node.run("events", "list", "--limit", "1000").stdout
     assert "something" not in history
     for text in ("queued hold", "as claimant", "left the queue: timed out", "extended booking", "on overdue holds"):
         assert text in history, history
 
     output = run_next_month("docs/guides/gpu-pool.md", node, tmp_path)
-    assert "alternative 1: pool/speech:a100_gpus=8 pool/speech:concurrent_gpus=8" in output, output
-    assert re.search(r"estimated by \S+ \(in (3 h 5|4 h)", output), output
+    assert output.count("applied: ") == 2, output
     assert holds(node) == []
-    assert yaml.safe_load((tmp_path / "plan.yaml").read_text()) == yaml.safe_load(PLAN.read_text())
-    # The section on types has moved the guarantees of the total.
-    assert "applied: 3 changes" in node.run("apply", "-f", PLAN).stdout
-    node.run("diff", "-f", TABLE)
+
+    def h100s(scope: str) -> dict[str, Any]:
+        return dict(node.json("quota", "get", scope, "h100_gpus")["quota"]["policy"])
+
+    assert [h100s(f"pool/{team}")["guarantee"] for team in ("vision", "speech", "serving")] == ["12", "12", "8"]
+    assert h100s("pool")["min_run_ms"] == 30 * 60_000
+
+
+def test_a_team_of_the_example_reclaims_one_type_while_it_borrows_the_other(node: Nodes) -> None:
+    node.run("apply", "-f", PLAN)
+
+    def reserve(scope: str, kind: str, gpus: int, *flags: str) -> str:
+        lines = (f"pool/{scope}:{resource}={gpus}" for resource in (f"{kind}_gpus", GPUS))
+        return node.run("reserve", *lines, *flags).stdout
+
+    for kind in ("h100", "a100"):
+        reserve("serving", kind, 8)
+    reserve("speech/kim", "a100", 24, "--preemptible")
+    reserve("vision/ada", "h100", 24, "--preemptible")
+    answer = reserve("speech/lee", "h100", 8, "--wait", "1h", "--check")
+    assert re.findall(r"would displace hold \d+: ([^:]+):", answer) == ["pool/vision/ada"], answer
 
 
 def test_shares_survive_an_export_and_show_in_a_diff(node: Nodes) -> None:

@@ -80,7 +80,7 @@ def test_the_borrower_resumes_with_an_installed_program_and_foreign_settings(tmp
 def test_the_same_plan_queues_jobs_and_keeps_running_until_ctrl_c(tmp_path):
     with started(tmp_path, RUN, "--kubernetes", "--keep") as script:
         output = read_until(script, r"export KUBECONFIG.*\n.*\n")
-        assert "pool has no room for 1000 concurrent_gpus" in output
+        assert "requested 1000: short by 936" in output
         assert "Warning" not in output
         ((console, token),) = re.findall(r"Console: (\S+), with the token (\S+)", output)
         for headers, status in [({}, 401), ({"Authorization": f"Bearer {token}"}, 200)]:

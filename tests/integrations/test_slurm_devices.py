@@ -7,7 +7,7 @@ from pathlib import Path
 import pytest
 from guide import blocks, run_guide
 from harness import eventually
-from slurm import CONFIG, PAGE, Slurm, start_slurm
+from slurm import CONFIG, PAGE, THREE_NODES, Slurm, start_slurm
 
 DEVICES = CONFIG.replace("GresTypes=gpu", "GresTypes=gpu,shard,fpga,nic,disk").replace(
     "gpu:2", "gpu:2,shard:4,fpga:4,nic:4,disk:4G"
@@ -29,12 +29,19 @@ def comment(slurm: Slurm, job: str) -> str:
     return slurm.user(f"squeue -h -tall -j{job} -Oadmin_comment:0")
 
 
-def test_the_page_runs_a_job_under_the_plan_of_the_pool(slurm: Slurm) -> None:
+@pytest.fixture
+def typed_slurm(tmp_path: Path) -> Iterator[Slurm]:
+    with start_slurm(tmp_path / "node", THREE_NODES) as started:
+        yield started
+
+
+def test_the_page_runs_a_job_under_the_plan_of_the_pool(typed_slurm: Slurm) -> None:
+    slurm = typed_slurm
     slurm.controller.follow_page()
     run_guide(PAGE, slurm.env, slurm.node.directory, "first-job")
-    slurm.submit("-Aspeech -pspare")
-    slurm.settles({"1": "4", "2": "1"})
-    assert slurm.controller.holds("concurrent_gpus") == {"1": "2"}
+    slurm.submit("-Aspeech -pspare -c2")
+    slurm.settles({"1": "4", "2": "2"})
+    assert slurm.controller.holds("concurrent_gpus") == slurm.controller.holds("h100_gpus") == {"1": "2"}
     assert uncounted(comment(slurm, "1,2") + slurm.controller.run()) == []
     slurm.admin("scancel 1 2")
     slurm.settles({})

@@ -191,7 +191,7 @@ def test_jobs_start_as_under_the_limits_of_slurm(tmp_path: Path, case: str, has_
 def test_the_role_of_the_page_may_reorder_jobs_and_stop_their_cost(tmp_path: Path) -> None:
     with start_slurm(tmp_path / "node") as slurm:
         slurm.controller.follow_page()
-        # This leaves 4 CPUs of the guarantee, which bounds firm holds.
+        slurm.node.run("quota", "set", "pool/vision", "vcpus", "256")
         slurm.node.run("reserve", "pool/vision:vcpus=252", "--job=other")
         slurm.submit("-Aspeech -c8")
         slurm.submit("-Avision -c4 --nice=10000")

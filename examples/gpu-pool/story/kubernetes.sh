@@ -20,10 +20,13 @@ start_webhook() {
     cp admin.kubeconfig webhook.kubeconfig
     kubectl config set-credentials admin --kubeconfig webhook.kubeconfig --token "$token"
     QUORATE_TOKEN=$(<kube.token) serve webhook quorate kube --cluster local --listen 127.0.0.1:0 --queue-jobs quorate \
+        --config "$HERE/kube.toml" --follow-nodes pool \
         --webhook-cert webhook.crt --webhook-key webhook.key --kubeconfig webhook.kubeconfig
     wait_for "the webhook" grep 'ready at ' webhook.log
     register webhook.yaml validate warn
-    register jobs-webhook.yaml mutate
+    register submitters-webhook.yaml stamp
+    register gpu-types-webhook.yaml place
+    register jobs-webhook.yaml mutate mutate
 } >/dev/null
 
 # The webhook runs outside the cluster, so a URL replaces the manifest's Service.
@@ -43,6 +46,12 @@ webhooks_are_called() {
     [[ $("${dry_run[@]}" -f sweep-job.yaml) == true && $("${dry_run[@]}" -f oversized-pod.yaml 2>&1) == *denied* ]]
 }
 
+add_researcher() { # NAMESPACE USER
+    kubectl create role researcher -n "$1" --verb create --resource jobs,pods
+    kubectl create rolebinding "$2" -n "$1" --role researcher --user "$2"
+    wait_for "the role of $2" kubectl auth can-i create jobs -n "$1" --as "$2"
+} >/dev/null
+
 show_kubectl() { # EXIT_CODE ARGUMENT…
     echo "  \$ kubectl ${*:2}"
     expect "$1" kubectl "${@:2}"
@@ -57,43 +66,55 @@ show_jobs() {
     expect 0 kubectl get jobs --all-namespaces --selector quorate.io/queue --output "custom-columns=$columns"
 }
 
+withholds() { [[ $(as ops hold list --consumer kube-nodes/local) == *"$1"* ]]; } # TEXT
+
 pool_is_idle() { [[ $(as ops hold list pool --output json) == *'"holds":[]'* ]]; }
 
 cp "$QUORATE_ROOT"/examples/kubernetes/{oversized-pod,sweep-job,train-job}.yaml .
 show admin auth role put kube check,reserve,settle,force,view
 create_key kube kube pool
 
-tell "A Kubernetes control plane starts, with \`quorate kube\` as its webhook. Each team gets a namespace."
+tell "A control plane with eight nodes starts, with \`quorate kube\` as its webhook. Each team gets a namespace."
 start_control_plane
-for team in vision speech serving; do
+for team in vision speech; do
     kubectl create namespace $team >/dev/null
-    show_kubectl 0 annotate namespace $team quorate.io/scope=pool/$team
+    show_kubectl 0 annotate namespace $team "quorate.io/scope=pool/$team/{user}" quorate.io/preemptible=true
+    show_kubectl 0 label namespace $team quorate.io/queue=true
 done
+add_researcher vision ada
+add_researcher speech kim
 start_webhook
 wait_for "the API server to call the webhook" webhooks_are_called
 
 tell "A pod of 1,000 GPUs is refused."
-show_kubectl 1 create -n vision -f oversized-pod.yaml
-printed "no room for 1000 concurrent_gpus"
+show_kubectl 1 create -n vision --as ada -f oversized-pod.yaml
+printed "concurrent_gpus hard limit 64.*requested 1000"
 
-tell "Vision's preemptible Job takes 48 GPUs in six pods, and so borrows 16."
-show_kubectl 0 create -n vision -f sweep-job.yaml
+tell "Ada's preemptible Job takes 24 H100s in six pods, and so vision borrows 8."
+show_kubectl 0 create -n vision --as ada -f sweep-job.yaml
 await_pods vision sweep 6
 show_jobs
 
-tell "Speech reclaims its 16. The sweep is suspended, and waits in the queue."
-show_kubectl 0 create -n speech -f train-job.yaml
+tell "Kim reclaims speech's 8. The sweep is suspended, and waits in the queue."
+show_kubectl 0 create -n speech --as kim -f train-job.yaml
 await_pods speech train 2
 await_pods vision sweep 0
-wait_for "the sweep to queue" job_has vision sweep "$STATUS" "Queued.*requested 48"
+wait_for "the sweep to queue" job_has vision sweep "$STATUS" "Queued.*requested 24"
 show_jobs
 expect 0 kubectl get -n vision job sweep --output "jsonpath={$STATUS}{'\n'}"
 
-tell "When speech's Job is gone, the sweep resumes."
+tell "When Kim's Job is gone, the sweep resumes."
 show_kubectl 0 delete -n speech job train
 await_pods vision sweep 6
 show_jobs
 show_kubectl 0 delete -n vision job sweep
 wait_for "the release of all holds" pool_is_idle
 
-hints+=("  export KUBECONFIG=$KUBECONFIG" "  kubectl create -n vision -f sweep-job.yaml")
+tell "While a node is cordoned, the pool withholds its 8 GPUs."
+show_kubectl 0 cordon h100-1
+wait_for "the pool to follow its nodes" withholds h100_gpus
+show ops hold list pool
+show_kubectl 0 uncordon h100-1
+wait_for "the return of the GPUs" pool_is_idle
+
+hints+=("  export KUBECONFIG=$KUBECONFIG" "  kubectl create -n vision --as ada -f sweep-job.yaml")
