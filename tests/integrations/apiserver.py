@@ -149,9 +149,13 @@ class ApiServer:
     ) -> subprocess.CompletedProcess[str]:
         return execute([TOOLS / "kubectl", *arguments], self.env, code=code, stdin=stdin)
 
-    def call(self, method: str, path: str, body: Any = None, *, check: bool = True) -> requests.Response:
-        """Much faster than kubectl. A PATCH is a strategic merge."""
+    def call(
+        self, method: str, path: str, body: Any = None, *, check: bool = True, user: str = ""
+    ) -> requests.Response:
+        """Much faster than kubectl. A PATCH is a strategic merge. `user` is impersonated, with all rights."""
         headers = {"Content-Type": "application/strategic-merge-patch+json"} if method == "PATCH" else {}
+        if user:
+            headers |= {"Impersonate-User": user, "Impersonate-Group": "system:masters"}
         response = self.session.request(method, self.url + path, json=body, headers=headers, timeout=PATIENCE)
         assert response.ok or not check, f"{method} {path}: {response.status_code} {response.text}"
         return response

@@ -10,6 +10,7 @@ from apiserver import ApiServer, start_apiserver
 from control_plane import ControlPlane, start_control_plane
 from issuer import Issuer, start_issuer
 from kube_setup import Kube, prepare_kube
+from lab import preemptible_class, rack  # noqa: F401
 from nodes import Nodes, start_nodes
 
 # Unwinds as Ctrl-C does, so that the fixtures end their processes.

@@ -10,6 +10,7 @@ from workloads import BORROWER, Workload
 
 GUARANTEES = {"vision": 32, "speech": 16, "serving": 16}
 LIMIT, UNLENT_BY_SERVING = 64, 8
+TEAMS_WITH_USERS = ("vision", BORROWER)
 STANDBY = "kube-standby/eu"
 
 
@@ -46,7 +47,7 @@ class Pods:
 def amounts(holds: list[Object], *fields: str) -> Counter[str]:
     found = Counter[str]()
     for line in (line for hold in holds for line in hold["lines"] if line["resource"] == GPUS):
-        found[line["scope"].removeprefix("pool/")] += sum(int(line[field]) for field in fields)
+        found[line["scope"].split("/")[1]] += sum(int(line[field]) for field in fields)
     return found
 
 
@@ -93,6 +94,17 @@ def check_ledger(pool: Pool, pods: Pods, workloads: list[Workload]) -> None:
     of_jobs = [hold for hold in waiters if hold["consumer"] == "kube-jobs/eu"]
     assert amounts(of_jobs, "held") == jobs, "the queue does not match the waiting Jobs"
     assert amounts(waiters, "held") <= jobs + others, "room is requested that no workload wants"
+
+
+def check_submitters(pool: Pool, pods: Pods, workloads: list[Workload]) -> None:
+    """Serving has one scope, and the other teams have one for each user."""
+    expected, found = Counter[str](), Counter[str]()
+    for workload in workloads:
+        scope = f"pool/{workload.team}" + (f"/{workload.user}" if workload.team in TEAMS_WITH_USERS else "")
+        expected[scope] += len(pods.of(workload)) * workload.gpus
+    for line in (line for hold in read_holds(pool)[0] for line in hold["lines"] if line["resource"] == GPUS):
+        found[line["scope"]] += int(line["used"])
+    assert found == expected, "pods are not charged to their submitters"
 
 
 def check_limits(events: list[Object]) -> None:

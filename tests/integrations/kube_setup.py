@@ -13,7 +13,6 @@ import requests
 import yaml
 from apiserver import ApiServer
 from control_plane import ControlPlane
-from guide import run_guide
 from harness import PATIENCE, PROGRAM, ROOT, eventually, running
 from nodes import Nodes, free_address, listening
 
@@ -203,16 +202,6 @@ class Kube:
             self.stack.callback(self.server.call, "DELETE", f"/apis/batch/v1/namespaces/{namespace.name}/jobs")
         self.stack.callback(namespace.map_to, None)
         return namespace
-
-    def set_up_gpu_pool(self) -> None:
-        """The example's plan, and a namespace for each team, by the commands of the guide."""
-        teams = ("namespace", "vision", "speech", "serving")
-        if isinstance(self.server, ControlPlane):
-            # Those of an earlier test may still be terminating.
-            self.server.kubectl("delete", *teams, "--ignore-not-found")
-            self.stack.callback(self.server.kubectl, "delete", *teams, "--wait=false")
-        run_guide(SET_UP_GUIDE, self.server.env | self.nodes.env, self.nodes.directory, "pool")
-        self.stack.callback(self.server.kubectl, "annotate", *teams, f"{SCOPE}-")
 
     def request(self, method: str, path: str, **options: Any) -> requests.Response:
         url, authority = f"https://{self.address}{path}", str(self.server.authority.path)

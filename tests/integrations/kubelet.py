@@ -64,6 +64,30 @@ class Kubelet:
         finally:
             self.paused_namespaces.remove(namespace)
 
+    def report(self, name: str, is_ready: bool) -> None:
+        conditions = [{"type": "Ready", "status": "True" if is_ready else "Unknown"}]
+        self.server.call("PATCH", f"/api/v1/nodes/{name}/status", {"status": {"conditions": conditions}})
+        # The scheduler goes by the taint, which the node lifecycle controller would set.
+        taints = None if is_ready else [{"key": "node.kubernetes.io/unreachable", "effect": "NoSchedule"}]
+        self.server.call("PATCH", f"/api/v1/nodes/{name}", {"spec": {"taints": taints}})
+
+    def evict_pods(self, name: str) -> None:
+        for pod in self.server.call("GET", f"/api/v1/pods?fieldSelector=spec.nodeName={name}").json()["items"]:
+            eviction = {"apiVersion": "policy/v1", "kind": "Eviction", "metadata": {"name": pod["metadata"]["name"]}}
+            self.server.call("POST", f"{path_of(pod)}/eviction", eviction)
+
+    @contextmanager
+    def dead(self, name: str) -> Iterator[None]:
+        """The node stops reporting, so its pods never end. Call `evict_pods` for what Kubernetes does after 5 minutes."""
+        with self.syncing:
+            self.nodes.remove(name)
+        self.report(name, is_ready=False)
+        try:
+            yield
+        finally:
+            self.report(name, is_ready=True)
+            self.nodes.add(name)
+
     def run(self) -> None:
         while not self.stopping.wait(POLL_SECONDS):
             # A test may restart the API server.

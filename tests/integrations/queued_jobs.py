@@ -14,9 +14,10 @@ from nodes import Nodes
 GUIDE = "docs/integrations/kubernetes-jobs.md"
 GPUS = "concurrent_gpus"
 LIMIT = 8
+# The notice is a pod's default grace period, so preempted work stops at once.
 SMALL_POOL = f"""
 quorate scope create pool
-quorate quota set pool {GPUS} {LIMIT} --notice 5m
+quorate quota set pool {GPUS} {LIMIT} --notice 30s
 for team in vision speech; do
   quorate scope create pool/$team
   quorate quota set pool/$team {GPUS} inherit --guarantee {LIMIT // 2}

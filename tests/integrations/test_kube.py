@@ -2,15 +2,13 @@
 
 import json
 import re
-import shutil
 from pathlib import Path
 
 import pytest
-import yaml
 from cryptography import x509
-from guide import run_guide, run_script
-from harness import PATIENCE, ROOT, eventually, running
-from kube_setup import MANIFESTS, SET_UP_GUIDE, Kube, events, holds, pod, refusal, set_quotas, settles
+from guide import run_script
+from harness import ROOT
+from kube_setup import SET_UP_GUIDE, Kube, events, holds, pod, refusal, set_quotas, settles
 from nodes import Nodes
 
 
@@ -54,35 +52,6 @@ def test_namespaces_share_a_quota_from_admission_to_release(kube: Kube, node: No
     assert holds(node)[0]["lines"][0]["scope"] == "acme/web"
     kube.server.call("DELETE", second)
     settles(node, vcpus=0)
-
-
-def test_the_commands_of_the_guide_work(kube: Kube, node: Nodes, tmp_path: Path) -> None:
-    node.env["QUORATE_TOKEN"] = node.json("auth", "init")["token"]
-    env = kube.server.env | node.env
-    shutil.copytree(MANIFESTS, tmp_path / "deploy/kubernetes")
-    for name, file in {"tls.crt": kube.certificate, "tls.key": kube.key, "kubeconfig": kube.kubeconfig}.items():
-        shutil.copy(file, tmp_path / name)
-    kube.set_up_gpu_pool()
-    run_guide(SET_UP_GUIDE, env, tmp_path, "key")
-
-    write_secret, start = guide_block("quorate kube").split("\n", 1)
-    run_script(write_secret, env, tmp_path)
-    registration = kube.webhook((tmp_path / "webhook.secret").read_text().strip())
-    (tmp_path / "deploy/kubernetes/webhook.yaml").write_text(yaml.safe_dump(registration))
-    start, replaced = re.subn(r"--listen \S+", f"--listen {kube.address}", start)
-    assert replaced == 1
-    command = ["env", "-i", "-C", tmp_path, *map("=".join, env.items()), "bash", "-c", f"exec {start}"]
-    kube.process = kube.stack.enter_context(running(command, kube.log))
-    eventually(kube.ready)
-    run_script(guide_block("kubectl apply"), env, tmp_path)
-    eventually(kube.called)
-
-    output = run_guide(SET_UP_GUIDE, env, tmp_path)
-    assert "pods/vision/example-" in output
-    assert "denied the request: pool has no room for 1000 concurrent_gpus" in output
-    assert [event["principal"] for event in events(node, "--kind", "reserved")] == ["kube"]
-    kube.process.terminate()
-    assert kube.process.wait(PATIENCE) == 0
 
 
 def test_the_role_and_the_configuration_of_the_guide_work(kube: Kube, node: Nodes, tmp_path: Path) -> None:

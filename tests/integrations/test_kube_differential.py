@@ -293,7 +293,7 @@ def test_volume_claims_and_services_agree(both: Both) -> None:
 
 @pytest.mark.parametrize("setting", ["warn", "refuse"])
 def test_a_pod_without_requests_gets_the_message_of_a_resource_quota(both: Both, setting: str) -> None:
-    flags = [] if setting == "warn" else [f"--missing-requests={setting}"]
+    flags = [] if setting == "refuse" else [f"--missing-requests={setting}"]
     both.start({"": ["requests.cpu"], "@Terminating": ["limits.memory"]}, *flags)
     ours, native = both.kube.namespace(both.scope), both.namespace
     native.map_to(None)

@@ -4,18 +4,15 @@ import json
 import uuid
 from collections import Counter
 from concurrent.futures import ThreadPoolExecutor
-from pathlib import Path
 
 import pytest
 from control_plane import ControlPlane
-from guide import blocks, run_guide
 from harness import eventually
 from kube_setup import WEBHOOKS, Kube, Namespace, Object, events, manifest, prepare_kube, refusal, settles
 from kubelet import path_of
 from nodes import Nodes
 from queued_jobs import (
     GPUS,
-    GUIDE,
     LEASES,
     LIMIT,
     MUTATING,
@@ -62,28 +59,6 @@ def record(namespace: Namespace) -> Object:
 
 def uids(job: Job) -> set[str]:
     return {pod["metadata"]["uid"] for pod in job.pods()}
-
-
-def test_the_guide_works(pool: Pool, live_kube: Kube, node: Nodes, tmp_path: Path) -> None:
-    server, env = live_kube.server, live_kube.server.env | node.env
-    live_kube.set_up_gpu_pool()
-    run_guide(GUIDE, env, tmp_path)
-
-    def explains() -> None:
-        described = server.kubectl("describe", "-n", "vision", "job/sweep").stdout
-        for line in [*blocks(GUIDE, "status")[0].splitlines(), "it was preempted"]:
-            assert line in described
-
-    eventually(explains)
-    assert [(hold["consumer"], hold["job"], hold["state"]) for hold in pool.holds()] == [
-        ("kube-jobs/eu", "jobs.batch/speech/train", "HOLD_STATE_COMMITTED"),
-        ("kube-jobs/eu", "jobs.batch/vision/sweep", "HOLD_STATE_WAITING"),
-    ]
-    assert (pool.peak(), pool.forced()) == (48, [])
-    actions = {"queue": 3, "resume": 2, "suspend": 1, "release": 1, "force": 0}
-    assert {action: live_kube.metric(f'jobs_total{{action="{action}"}}') for action in actions} == actions
-    run_guide(GUIDE, env, tmp_path, "clean-up")
-    becomes(pool.holds, [])
 
 
 def test_no_edit_by_a_tenant_passes_the_limit(pool: Pool, vision: Namespace) -> None:

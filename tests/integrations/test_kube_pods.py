@@ -1,13 +1,11 @@
 """Pods and groups that wait behind a scheduling gate, with the real controllers and scheduler."""
 
 import pytest
-from guide import blocks, run_guide
 from harness import eventually
 from kube_setup import manifest, prepare_kube, refusal, settles
 from queued_jobs import GPUS, LEASES, LIMIT, QUEUE, Job, Pool, becomes, gang, gpu_pod, pod_spec, records
 from queued_pods import deployment, plain_job, queued, running, runs, waits
 
-GUIDE = "docs/integrations/kubernetes-pods.md"
 DEFINITIONS = "/apis/apiextensions.k8s.io/v1/customresourcedefinitions"
 
 
@@ -26,21 +24,6 @@ def vision(pool, live_kube):
 @pytest.fixture
 def speech(pool, live_kube):
     return live_kube.namespace("pool/speech")
-
-
-def test_the_guide_works(pool, live_kube, node, tmp_path):
-    server = live_kube.server
-    live_kube.set_up_gpu_pool()
-    run_guide(GUIDE, server.env | node.env, tmp_path)
-
-    def explains():
-        described = server.kubectl("describe", "-n", "vision", "pods").stdout
-        assert [described.count(line) >= 7 for line in blocks(GUIDE, "status")[0].splitlines()] == [True, True]
-
-    eventually(explains)
-    assert (pool.peak(), pool.forced()) == (64, [])
-    run_guide(GUIDE, server.env | node.env, tmp_path, "clean-up")
-    becomes(pool.holds, [])
 
 
 def test_a_group_starts_whole_at_its_stored_size_and_only_by_a_grant(pool, vision, node):

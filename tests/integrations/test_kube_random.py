@@ -7,25 +7,41 @@ A seed repeats the steps, but not their races.
 import os
 import time
 from dataclasses import replace
+from pathlib import Path
 from random import Random
 
 import pytest
 from harness import eventually
-from kube_promises import Pods, amounts, check_ledger, check_limits, check_workloads, read_holds
-from kube_setup import events
+from kube_promises import (
+    GUARANTEES,
+    TEAMS_WITH_USERS,
+    Pods,
+    amounts,
+    check_ledger,
+    check_limits,
+    check_submitters,
+    check_workloads,
+    read_holds,
+)
+from kube_setup import SCOPE, events
 from kubelet import path_of
+from lab import RACK, allow_users, stamp_submitters
 from queued_jobs import GPUS, Pool, becomes, gpu_pod
 from workloads import BORROWER, MAX_REPLICAS, Workload, services_and_group
 
 STEPS = ["roll_out", "scale_up", "scale_down", "drain", "fail", "lose_node", "delete", "rerun", "restart", "outage"]
+STEPS += ["kill_node", "exhaust_budget"]
+USERS = ["ada", "bob"]
+# Above the 10 s that a Job waits before it replaces a failed pod, with room for a busy machine.
+READY_TIMEOUT = "30s"
 
 
 class Trial:
     def __init__(self, kube, fail):
         self.kube, self.server, self.nodes, self.fails_open = kube, kube.server, kube.nodes, fail == "open"
         self.pool = Pool(self.nodes)
-        self.pool.connect_pods(kube, f"--fail={fail}")
-        kube.set_up_gpu_pool()
+        self.pool.connect_pods(kube, f"--fail={fail}", f"--ready-timeout={READY_TIMEOUT}")
+        self.set_up_teams()
         self.nodes.run("quota", "set", "pool", GPUS, "64", "--notice", "2s")
         # A head of the queue would keep out work that fits.
         self.nodes.run("cluster", "settings", "--backfill-window", "24h")
@@ -36,6 +52,21 @@ class Trial:
         self.submit(BORROWER, 16)
         self.settle()
 
+    def set_up_teams(self):
+        self.nodes.run("apply", "-f", Path(__file__).with_name("three_teams.yaml"))
+        stamp_submitters(self.kube)
+        namespaces = ("namespace", *GUARANTEES)
+        # Those of an earlier test may still be terminating.
+        self.server.kubectl("delete", *namespaces, "--ignore-not-found")
+        self.kube.stack.callback(self.server.kubectl, "delete", *namespaces, "--wait=false")
+        for team in GUARANTEES:
+            scope = f"pool/{team}"
+            if team in TEAMS_WITH_USERS:
+                allow_users(self.nodes, scope, 64)
+                scope += "/{user}"
+            self.server.call("POST", "/api/v1/namespaces", {"metadata": {"name": team, "annotations": {SCOPE: scope}}})
+        self.kube.stack.callback(self.server.kubectl, "annotate", *namespaces, f"{SCOPE}-")
+
     def settle(self, *stopped, keeps=None, may_preempt=True, over_limit=False):
         """Only the workloads `stopped` and preempted Jobs may lose pods, and `keeps` must run whole again."""
 
@@ -45,6 +76,7 @@ class Trial:
             assert not keeps or pods.lacking(keeps) <= 0, f"it lost its room: {keeps}"
             check_workloads(pods, self.workloads)
             check_ledger(self.pool, pods, self.workloads)
+            check_submitters(self.pool, pods, self.workloads)
             return pods
 
         before, self.pods = self.pods, eventually(check)
@@ -71,14 +103,15 @@ class Trial:
                     )
 
     def create(self, workload):
+        workload.user = USERS[len(self.workloads) % len(USERS)]
         print("  create", workload)
-        self.server.call("POST", workload.collection, workload.manifest())
+        self.server.call("POST", workload.collection, workload.manifest(), user=workload.user)
         self.workloads.append(workload)
 
     def change(self, workload, **fields):
         print("  change", workload.name, fields)
         vars(workload).update(fields)
-        self.server.call("PATCH", workload.path, {"spec": workload.manifest()["spec"]})
+        self.server.call("PATCH", workload.path, {"spec": workload.manifest()["spec"]}, user=workload.user)
 
     def end(self, workload, succeed=False):
         print("  finish" if succeed else "  delete", workload.name)
@@ -174,6 +207,52 @@ class Trial:
             self.stop_pod(workload)
             eventually(uncounted)
         self.settle(workload, keeps=workload)
+
+    def kill_node(self):
+        """No Job holds or pays for capacity that it cannot use for longer than the ready timeout."""
+        team, kubelet = self.random.choice(["vision", BORROWER]), self.server.kubelet
+        self.end_jobs(team)
+        self.jobs += 1
+        job = Workload(team, f"job-{self.jobs}", "Job", 1, node_selector=RACK)
+
+        def holds():
+            granted, _, _ = read_holds(self.pool)
+            return {hold["hold_id"] for hold in granted if hold["labels"].get("name") == job.name}
+
+        if team == BORROWER:
+            self.end_jobs("vision", "serving")
+        with kubelet.node("a-0", 1, RACK), kubelet.node("a-1", 1, RACK):
+            self.create(job)
+            self.settle(keeps=job)
+            before = holds()
+            with kubelet.dead("a-0"):
+                kubelet.evict_pods("a-0")
+                becomes(lambda: holds() & before, set())
+                with kubelet.node("a-2", 1, RACK):
+                    self.settle(job, keeps=job)
+                    self.end(job)
+                    self.settle()
+
+    def exhaust_budget(self):
+        """It stops the team's Jobs and groups, while its services run on and replace their pods."""
+        service = self.pick()
+        batch = [it for it in self.workloads if it.team == service.team and not it.serves]
+        quota = ("quota", "set", f"pool/{service.team}", "cost_usd")
+        self.nodes.run(*quota, "0")
+        becomes(lambda: [it.name for it in batch if Pods(self.server).of(it)], [])
+        self.pods, before = Pods(self.server), self.pods
+        for other in (it for it in self.workloads if it.serves):
+            assert before.uids(other) <= self.pods.uids(other), f"a service was stopped: {other}"
+        self.stop_pod(service)
+
+        def is_replaced():
+            self.cut_backoffs()
+            pods = Pods(self.server)
+            assert pods.lacking(service) == 0 and pods.uids(service) != before.uids(service)
+
+        eventually(is_replaced)
+        self.nodes.run(*quota, "25000")
+        self.settle(service, *batch, keeps=service)
 
     def delete(self):
         """Just after a failure, so that there may be a standby to release."""

@@ -1,9 +1,9 @@
-"""The warning of a device that no quota counts."""
+"""Devices that no quota counts: the warning, and the refusal of GPUs."""
 
 import re
 
 from harness import ROOT
-from kube_setup import refusal, set_quotas
+from kube_setup import refusal, set_quotas, settles
 from queued_jobs import becomes, gpu_pod
 
 CLAIMS = "resourceclaims.resource.k8s.io"
@@ -48,7 +48,7 @@ def test_the_user_and_the_log_are_warned_and_the_advice_enforces_the_limit(kube,
     edited = kube.server.call("PATCH", vision.create(cron_job(gpu_pod(0))), cron_job(gpu_pod(1)))
     assert warning in edited.headers["Warning"]
     assert kube.log.read_text().count(warning) == 1
-    assert "register and set a quota on the resource requests.amd.com/gpu," in warnings(vision, pod_with("amd.com/gpu"))
+    assert "register and set a quota on the resource requests.a.io/fpga," in warnings(vision, pod_with("a.io/fpga"))
     claiming = pod_with("cpu", resourceClaims=[{"name": "a", "resourceClaimTemplateName": "a"}])
     assert f"--count {CLAIMS}" in warnings(vision, claiming)
 
@@ -87,3 +87,27 @@ def test_only_a_device_that_escapes_every_quota_of_a_tree_is_warned_of(kube, nod
     assert "counts fpga.deviceclass" in warnings(vision, claim)
     node.run("quota", "set", "pool", "concurrent_gpus", "unlimited")
     becomes(lambda: warnings(speech, h100), "")
+
+
+def test_under_a_gpu_quota_whole_gpus_count_and_other_gpus_are_refused_until_they_are_mapped(kube, node, tmp_path):
+    set_quotas(node, "pool", concurrent_gpus=3)
+    set_quotas(node, "office", instances=9)
+    kube.enforce()
+    pool, office, mig = kube.namespace("pool"), kube.namespace("office"), "nvidia.com/mig-1g.10gb"
+    for device in "nvidia.com/gpu", "amd.com/gpu", "gpu.intel.com/xe", "nvidia.com/hostdev":
+        pool.create(pod_with(device))
+    settles(node, "pool", concurrent_gpus=3)
+    assert "no room for 1 concurrent_gpus" in refusal(pool.try_create(pod_with("amd.com/gpu")))
+    for device in mig, "nvidia.com/gpu.shared", "example.com/vgpu":
+        for body in pod_with(device), cron_job(pod_with(device)):
+            assert f"which cannot count requests.{device}" in refusal(pool.try_create(body))
+        assert "no quota of office counts" in warnings(office, pod_with(device))
+
+    register(node, "nvidia.com/gpu.shared")
+    node.run("quota", "set", "pool", "nvidia.com/gpu.shared", "1")
+    (tmp_path / "kube.toml").write_text(f"resources.'requests.{mig}' = ''")
+    kube.kill()
+    kube.log.unlink()
+    kube.start("--config", tmp_path / "kube.toml")
+    for device in mig, "nvidia.com/gpu.shared":
+        assert warnings(pool, pod_with(device)) == ""

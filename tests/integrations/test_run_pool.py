@@ -10,7 +10,7 @@ from datetime import datetime
 import pytest
 import requests
 from harness import eventually
-from jobs import STUBBORN, TIMEOUT, events, holds, is_gone, job, line
+from jobs import IDLE, STUBBORN, TIMEOUT, events, holds, is_gone, job, line
 from nodes import Nodes
 
 ML, WEB = "acme/ml:concurrent_gpus", "acme/web:concurrent_gpus"
@@ -223,6 +223,16 @@ def test_a_firm_hold_that_expired_during_a_pause_leaves_the_whole_grace(pool: No
         os.kill(pid, signal.SIGINT)
         assert line(run.stdout) == "SIGINT"
         assert run.wait(TIMEOUT) == 124
+
+
+def test_a_long_job_has_its_long_renewal_before_its_command_starts(pool: Nodes, consumer: str) -> None:
+    with job(pool, f"{ML}=1 --for 7d {consumer}", f"kill -KILL {pool.processes[1].pid}; {IDLE}") as run:
+        line(run.stdout)
+    pool.kill()
+    pool.start()
+    pool.leader()
+    (hold,) = holds(pool)
+    assert hold["expires_at_ms"] - hold["created_at_ms"] >= 480_000
 
 
 def test_a_job_whose_grant_expired_unseen_asks_again(pool: Nodes) -> None:

@@ -155,6 +155,14 @@ def test_a_job_that_cannot_be_sized_stays_held_with_the_reason(stubs: Stubs) -> 
     assert stubs.released(*jobs) == ["2"]
 
 
+def test_gpus_under_another_name_stay_held_until_they_are_mapped(stubs: Stubs) -> None:
+    stubs.controller.count_everything()
+    asked = job("1", 1) | {"tres-per-node": "gres/amdgpu:1"}
+    assert "amdgpu would escape the GPU quota" in stubs.commands(asked)
+    stubs.controller.set(IGNORE_GRES="amdgpu")
+    assert "would escape" not in stubs.commands(asked)
+
+
 def test_a_job_that_slurm_cannot_start_gives_its_room_back(stubs: Stubs) -> None:
     stubs.released(job("1", 4))
     note = comment(stubs.commands(job("1", 4, EligibleTime="1", Reason="PartitionTimeLimit")))

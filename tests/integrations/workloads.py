@@ -22,6 +22,8 @@ class Workload:
     plain: bool = False
     revision: int = 0
     awaits_first_run: bool = False
+    user: str = ""
+    node_selector: Object | None = None
 
     @property
     def serves(self) -> bool:
@@ -39,7 +41,7 @@ class Workload:
     def manifest(self) -> Object:
         app, named = {"app": self.name}, {"metadata": {"name": self.name}}
         labels = app | {"revision": str(self.revision)}
-        spec = pod_spec(self.gpus) | {"terminationGracePeriodSeconds": 1}
+        spec = pod_spec(self.gpus) | {"terminationGracePeriodSeconds": 1, "nodeSelector": self.node_selector}
         template = {"metadata": {"labels": labels}, "spec": spec}
         if not self.serves:
             fields = {"template": template, "backoffLimit": 9}
