@@ -29,7 +29,9 @@ rules:
   # A queued Job has the priority of its class. Preemptible pods get the class quorate-preemptible, if it exists.
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses]
-    verbs: [get]
+    verbs: [get, list]
+  # A workload without requests is refused, unless a LimitRange may add them.
+  - {apiGroups: [""], resources: [limitranges], verbs: [list]}
 ---
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRoleBinding

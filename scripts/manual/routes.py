@@ -34,10 +34,12 @@ PAGES = {
 }
 WEBHOOK = {
     "POST /validate": "The validating admission webhook of [`quorate kube`](../integrations/kubernetes.md). With "
-    "`--webhook-secret-file`, this path and the next three begin with `/SECRET`.",
+    "`--webhook-secret-file`, this path and the next four begin with `/SECRET`.",
     "POST /mutate": "Its mutating webhook, for queued Jobs and pods.",
     "POST /place": "Its mutating webhook that pins a plain pod to a GPU type.",
-    "POST /warn": "Its webhook that warns of devices that no quota counts.",
+    "POST /stamp": "Its mutating webhook that writes the submitter on pods and pod templates.",
+    "POST /warn": "Its webhook that warns of devices that no quota counts, and refuses a new workload whose pods "
+    "would be refused for a missing request.",
     "GET /healthz": "Liveness.",
     "GET /readyz": "Readiness.",
     "GET /metrics": "Prometheus metrics.",

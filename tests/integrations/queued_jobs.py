@@ -38,9 +38,7 @@ def becomes(read: Callable[[], object], expected: object) -> None:
 
 
 def pod_spec(gpus: int) -> Object:
-    """It states a CPU request, which a quota on CPUs demands."""
-    resources = {"limits": {"nvidia.com/gpu": str(gpus)}, "requests": {"cpu": "0"}}
-    container = {"name": "main", "image": "none", "resources": resources}
+    container = {"name": "main", "image": "none", "resources": {"limits": {"nvidia.com/gpu": str(gpus)}}}
     return {"restartPolicy": "Never", "containers": [container]}
 
 

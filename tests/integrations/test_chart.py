@@ -108,7 +108,7 @@ def test_wider_permissions_are_opt_in_and_match_the_plain_manifests(tmp_path: Pa
     assert powers(lab) == plain("rbac", "webhook", "submitters-webhook")
     expected = plain("rbac", "webhook", "jobs-rbac", "jobs-webhook")
     kinds = [{"apiGroups": [""], "resources": ["secrets"]}, {"apiGroups": ["batch"], "resources": ["jobs"]}]
-    expected["ClusterRole"][4:4] = [kind | {"verbs": ["get", "list", "watch"]} for kind in kinds]
+    expected["ClusterRole"][5:5] = [kind | {"verbs": ["get", "list", "watch"]} for kind in kinds]
     creation = {"apiVersions": ["*"], "operations": ["CREATE"], "scope": "Namespaced"}
     expected["ValidatingWebhookConfiguration"][0]["rules"] += [kind | creation for kind in kinds]
     objects = render(tmp_path, "permissions", "--set=webhook.missingRequests=warn")
@@ -162,7 +162,9 @@ def test_the_lifetime_of_certificates(tmp_path: Path, days: int, generated: int,
 
 def test_only_a_release_with_a_webhook_requires_its_token(tmp_path: Path) -> None:
     for enabled in True, False:
-        [job] = [it for it in render(tmp_path, None, f"--set=webhook.enabled={enabled}").values() if it["kind"] == "Job"]
+        [job] = [
+            it for it in render(tmp_path, None, f"--set=webhook.enabled={enabled}").values() if it["kind"] == "Job"
+        ]
         [token] = [it for it in job["spec"]["template"]["spec"]["containers"][0]["env"] if it["name"] == "KUBE_TOKEN"]
         assert token["valueFrom"]["secretKeyRef"]["optional"] != enabled
 
@@ -193,7 +195,10 @@ def test_a_parent_chart_switches_the_subchart_and_includes_it_twice(tmp_path: Pa
 
 
 def test_a_restore_gets_only_the_given_flags(tmp_path: Path) -> None:
-    for flags, expected in [([], ["--roll-forward"]), (["--set=restoreArgs={--no-roll-forward}"], ["--no-roll-forward"])]:
+    for flags, expected in [
+        ([], ["--roll-forward"]),
+        (["--set=restoreArgs={--no-roll-forward}"], ["--no-roll-forward"]),
+    ]:
         [nodes] = [it for it in render(tmp_path, "restore", *flags).values() if it["kind"] == "StatefulSet"]
         [restore] = nodes["spec"]["template"]["spec"]["initContainers"]
         assert restore["args"][1:] == ["/restore/main.backup", *expected]

@@ -56,8 +56,8 @@ def test_memory_gpus_extended_resources_and_bandwidth_are_taken_together(kube: K
     for resource, body in {
         "memory_gb": limited({"memory": "400M"}),
         "concurrent_gpus": limited({"memory": "1M", "nvidia.com/gpu": "1"}),
-        "example.com/fpga": limited({"example.com/fpga": "1"}),
-        "bandwidth_mbps": pod("1", annotations=bandwidth),
+        "example.com/fpga": limited({"memory": "1M", "example.com/fpga": "1"}),
+        "bandwidth_mbps": limited({"memory": "1M"}, annotations=bandwidth),
     }.items():
         assert resource in refusal(namespace.try_create(body))
     faster = {"metadata": {"annotations": {"kubernetes.io/egress-bandwidth": "2G"}}}

@@ -3,7 +3,7 @@
 import pytest
 from kube_setup import manifest
 from lab import connected
-from queued_jobs import GPUS, Job, becomes, gang, pod_spec
+from queued_jobs import GPUS, Job, becomes, gang, gpu_pod, pod_spec
 from queued_pods import deployment, plain_job, queued, running, runs
 
 HOURS = "gpu_hours"
@@ -57,7 +57,8 @@ def test_an_exhausted_budget_stops_batch_work_and_no_service(pool, vision):
     runs(vision, 2)
     replicas = running(vision)
     job, group = Job(vision, gang(2, 1)), Job(vision, plain_job(2, 1, queued(2)))
-    runs(vision, 6)
+    vision.create(gpu_pod(1, **queued()) | {"spec": pod_spec(1) | {"restartPolicy": "Always"}})
+    runs(vision, 7)
 
     set_budget(pool, 0)
     becomes(lambda: running(vision), replicas)
@@ -85,11 +86,14 @@ def test_a_raise_withdraws_the_notice_of_an_exhausted_budget(pool, vision):
 
 def test_a_job_whose_pods_lack_a_limited_request_keeps_no_gpus(pool, vision):
     pool.nodes.run("quota", "set", "pool", "vcpus", "100")
-    spec = pod_spec(2)
-    del spec["containers"][0]["resources"]["requests"]
-    Job(vision, gang(2, 2, {"template": {"spec": spec}})).shows(
-        "Blocked: its pods are refused.*must specify requests.cpu"
-    )
+    body = gang(2, 2)
+    becomes(lambda: "must specify requests.cpu" in vision.try_create(body, "?dryRun=All").text, True)
+
+    def add_default(**requests):
+        vision.create(manifest("LimitRange", {"limits": [{"type": "Container", "defaultRequest": requests}]}))
+
+    add_default(memory="1Gi")
+    Job(vision, body).shows("Blocked: its pods are refused.*must specify requests.cpu")
     becomes(pool.holds, [])
-    vision.create(manifest("LimitRange", {"limits": [{"type": "Container", "defaultRequest": {"cpu": "1"}}]}))
-    Job(vision, gang(2, 2, {"template": {"spec": spec}})).runs(2)
+    add_default(cpu="1")
+    Job(vision, body).runs(2)

@@ -6,7 +6,7 @@ from kube_setup import events, settles
 from kubelet import NODE
 from lab import RACK, connected, rack_job
 from queued_jobs import GPUS, Job, becomes, gang
-from queued_pods import queued, running, runs
+from queued_pods import deployment, queued, running, runs
 
 WITHHELD = "kube-nodes/eu"
 
@@ -130,6 +130,31 @@ def test_an_owner_reclaims_in_place_of_waiting_for_missing_gpus(live_kube, node,
         assert all(hold["defer_cost"] for hold in pool.holds() if hold["consumer"] == WITHHELD)
     borrower.runs(3)
     assert withheld(pool) == 0
+
+
+def test_a_service_whose_node_dies_reclaims_from_a_borrower(live_kube, node, rack, only_rack):
+    rack(2)
+    connected(live_kube, node, "--follow-nodes=pool")
+    speech, kubelet = live_kube.namespace("pool/speech"), live_kube.server.kubelet
+    speech.create(deployment(1, 2, queued(), terminationGracePeriodSeconds=1))
+    runs(speech, 1)
+    rack(2, 2, 2)
+    node.run("quota", "set", "pool", GPUS, "--notice", "0s")
+    borrower = Job(live_kube.namespace("pool/vision"), rack_job(3, 2, preemptible=True))
+    borrower.runs(3)
+    before = running(speech)
+    with kubelet.dead("a-0"):
+        kubelet.evict_pods("a-0")
+        becomes(lambda: len(running(speech) - before), 1)
+        borrower.shows("Queued")
+
+
+def test_the_gpus_of_running_pods_count_once_while_a_node_reports_none(live_kube, node, rack, only_rack):
+    rack(4)
+    pool = connected(live_kube, node, "--follow-nodes=pool")
+    Job(live_kube.namespace("pool/vision"), rack_job(1, 3)).runs(1)
+    live_kube.server.call("PATCH", "/api/v1/nodes/a-0/status", {"status": {"allocatable": {"nvidia.com/gpu": "0"}}})
+    becomes(lambda: withheld(pool), 5)
 
 
 def test_gpus_on_a_cordoned_node_count_once_and_pass_to_no_waiter(live_kube, node, rack, only_rack):

@@ -92,6 +92,20 @@ def test_only_a_change_of_the_pod_spec_moves_a_service_to_its_editor(pool, visio
     uses(pool, bob=1, ada=0)
 
 
+@pytest.mark.parametrize("metadata", [{}, queued()], ids=["plain", "queued"])
+def test_a_service_keeps_its_room_when_a_colleague_edits_it(pool, vision, metadata):
+    body = deployment(1, 3, metadata)
+    body["spec"]["strategy"] = {"type": "Recreate"}
+    submit(vision, "ada", body)
+    runs(vision, 1)
+    waiter = Job(vision, gang(1, 3))
+    waiter.shows("Queued")
+    edit = {"spec": {"template": {"spec": {"containers": [{"name": "main", "image": "other"}]}}}}
+    vision.server.call("PATCH", f"{vision.collection(body)}/serve", edit, user="bob")
+    becomes(lambda: [pod["metadata"]["annotations"][SUBMITTER] for pod in vision.pods("Running")], ["bob"])
+    uses(pool, bob=3, ada=0)
+
+
 def test_a_user_cannot_take_a_slot_of_a_teammates_job(pool, vision):
     stalled = gang(1, 2, {"template": {"spec": pod_spec(2) | {"runtimeClassName": "absent"}}})
     job = submit(vision, "ada", stalled).json()["metadata"]
@@ -173,6 +187,15 @@ def test_a_priority_class_preempts_a_teammate_once_the_team_shares_priority(pool
     uses(pool, bob=0, admin=2)
     stated = vision.try_create(gang(1, 2, urgent, priority=5), "?dryRun=All").json()
     assert stated["metadata"]["annotations"]["quorate.io/priority"] == "5"
+
+
+def test_a_class_counts_by_its_distance_from_the_default_class(pool, live_kube):
+    for name, fields in ("usual", {"value": 1000, "globalDefault": True}), ("low", {"value": 100}):
+        live_kube.server.call("POST", CLASSES, {"metadata": {"name": name}, **fields})
+        live_kube.stack.callback(live_kube.server.call, "DELETE", f"{CLASSES}/{name}")
+    low = gang(1, 1, {"template": {"spec": pod_spec(1) | {"priorityClassName": "low"}}})
+    created = live_kube.namespace("pool/speech").try_create(low, "?dryRun=All").json()
+    assert created["metadata"]["annotations"]["quorate.io/priority"] == "-900"
 
 
 def test_a_job_runs_on_for_its_minimum_run_time(pool, live_kube):

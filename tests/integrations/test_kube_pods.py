@@ -226,6 +226,7 @@ def test_reclaim_suspends_the_top_owner_and_deletes_what_it_leaves(pool, vision,
 
 
 def test_pods_run_on_through_a_notice_that_is_withdrawn(pool, vision, speech):
+    pool.nodes.run("quota", "set", "pool", GPUS, "--notice", "1h")
     path = vision.create(gpu_pod(8, **queued(preemptible=True)))
     runs(vision, 1)
 

@@ -228,10 +228,9 @@ class Trial:
             with kubelet.dead("a-0"):
                 kubelet.evict_pods("a-0")
                 becomes(lambda: holds() & before, set())
-                with kubelet.node("a-2", 1, RACK):
-                    self.settle(job, keeps=job)
-                    self.end(job)
-                    self.settle()
+            self.settle(job, keeps=job)
+            self.end(job)
+            self.settle()
 
     def exhaust_budget(self):
         """It stops the team's Jobs and groups, while its services run on and replace their pods."""

@@ -88,8 +88,8 @@ def test_a_rollout_keeps_its_room_and_scaling_down_returns_it(live_kube, metadat
 @pytest.mark.parametrize("metadata", [queued(), {}], ids=["queued", "plain"])
 def test_a_rollout_that_adds_memory_keeps_its_gpus(live_kube, node, metadata):
     pool, vision = connect(live_kube)
-    node.run("quota", "set", "pool/vision", "memory_gb", "4")
     path, job = serve_beside_a_waiter(vision, metadata, RECREATE)
+    node.run("quota", "set", "pool/vision", "memory_gb", "4")
     before, spec = running(vision), pod_spec(1)
     spec["containers"][0]["resources"]["requests"] = {"memory": "1G"}
     vision.server.call("PATCH", path, {"spec": {"template": {"spec": {"containers": spec["containers"]}}}})

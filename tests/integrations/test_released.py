@@ -29,6 +29,7 @@ HIDDEN = [
 INTENDED = {
     "quorate cluster certificate --days: no longer defaults to 365",
     "quorate cluster new --days: no longer defaults to 365",
+    "quorate kube --missing-requests: no longer defaults to warn",
     "quorate quota set --enforcement: no longer defaults to enforce",
     "quorate quota set --on-reduce: no longer defaults to freeze",
     "quorate quota set --tz: no longer defaults to UTC",

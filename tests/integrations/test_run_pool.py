@@ -3,6 +3,7 @@
 import os
 import re
 import signal
+import time
 from collections.abc import Callable
 from contextlib import ExitStack
 from datetime import datetime
@@ -223,6 +224,16 @@ def test_a_firm_hold_that_expired_during_a_pause_leaves_the_whole_grace(pool: No
         os.kill(pid, signal.SIGINT)
         assert line(run.stdout) == "SIGINT"
         assert run.wait(TIMEOUT) == 124
+
+
+def test_a_job_is_signalled_only_for_the_last_notice_of_its_minimum_run_time(pool: Nodes, consumer: str) -> None:
+    pool.run("quota", "set", "acme", "concurrent_gpus", "--min-run", "20s", "--notice", "15s")
+    with job(pool, f"{ML}=4 --preemptible {consumer}", STUBBORN) as run:
+        line(run.stdout)
+        reserve(pool, f"{WEB}=2 --wait 1h --no-block")
+        (hold,) = holds(pool)
+        assert line(run.stdout) == "SIGTERM"
+        assert time.time() * 1000 >= hold["created_at_ms"] + 4_000
 
 
 def test_a_long_job_has_its_long_renewal_before_its_command_starts(pool: Nodes, consumer: str) -> None:

@@ -42,6 +42,7 @@ class Workload:
         app, named = {"app": self.name}, {"metadata": {"name": self.name}}
         labels = app | {"revision": str(self.revision)}
         spec = pod_spec(self.gpus) | {"terminationGracePeriodSeconds": 1, "nodeSelector": self.node_selector}
+        spec["containers"][0]["resources"]["requests"] = {"cpu": "0"}
         template = {"metadata": {"labels": labels}, "spec": spec}
         if not self.serves:
             fields = {"template": template, "backoffLimit": 9}

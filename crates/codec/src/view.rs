@@ -229,6 +229,7 @@ pub fn live_hold(state: &State, live: &PackedHold) -> v1::Hold {
         preemptible: terms.is_some(),
         confirm_release: terms.is_some_and(|terms| terms.confirm_release),
         notice_ends_at_ms: state.notice_end(live.id).unwrap_or(0),
+        notice_starts_at_ms: state.notice_start(live.id).unwrap_or(0),
         overdue: notice.is_some_and(|notice| notice.is_overdue),
         deadline_ms: 0,
         lasting: flags.lasting,

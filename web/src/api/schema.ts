@@ -1489,6 +1489,7 @@ export interface components {
       alternatives: components["schemas"]["HoldAlternative"][];
       name: string;
       overdraft?: components["schemas"]["Overdraft"];
+      notice_starts_at?: string;
       key: string;
     };
     HoldAfter: {

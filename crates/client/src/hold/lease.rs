@@ -69,6 +69,8 @@ pub struct Lease {
     renew_at: Instant,
     expiry: Deadline,
     notice: Option<Deadline>,
+    /// When to tell the holder of a notice, and its end. A minimum run time delays that.
+    announcement: Option<(Instant, u64)>,
     /// Stops the work if the notice of its run time does not arrive.
     run_end: Option<Instant>,
     /// As last read; `None` before the first try.
@@ -143,6 +145,7 @@ impl Lease {
             renew_at: sent_at + ttl / 5,
             expiry: Deadline::new(sent_at, ttl, ttl, grace),
             notice: None,
+            announcement: None,
             // An upper bound, in case the hold cannot be read.
             run_end: request.run_ms.map(|ms| Instant::now() + Duration::from_millis(ms)),
             ends: None,
@@ -235,6 +238,8 @@ impl Lease {
             let has_ended = end.is_some_and(|end| now >= end);
             if let Some(event) = self.undelivered.take() {
                 return event;
+            } else if let Some((_, until_ms)) = self.announcement.take_if(|(at, _)| now >= *at) {
+                return LeaseEvent::Preempted { until_ms };
             } else if has_ended && self.is_out_of_time() {
                 return LeaseEvent::Lost("its run time ends".to_owned());
             } else if self.is_closed {
@@ -244,8 +249,10 @@ impl Lease {
             } else if now >= self.expiry.stop_at {
                 return LeaseEvent::Lost(format!("it was not renewed in time ({problem})"));
             }
-            let stop_at = self.expiry.stop_at.min(end.unwrap_or(self.expiry.stop_at));
-            if let Ok(Err(error)) = timeout_at(stop_at, Box::pin(self.step())).await {
+            let times = end.into_iter().chain(self.announcement.map(|(at, _)| at));
+            if let Ok(Err(error)) =
+                timeout_at(times.fold(self.expiry.stop_at, Instant::min), Box::pin(self.step())).await
+            {
                 self.note_failure(error);
             }
         }
@@ -333,10 +340,13 @@ impl Lease {
         (self.ends, self.run_end) = (Some(new), left(new.run_ms).map(|left| now + left));
         if new.notice_ms != old.notice_ms {
             self.notice = left(new.notice_ms).map(|left| Deadline::new(now, left, self.ttl(), self.grace));
-            self.undelivered = Some(match new.notice_ms {
-                0 => LeaseEvent::NoticeWithdrawn,
-                until_ms => LeaseEvent::Preempted { until_ms },
-            });
+            let was_announced = self.announcement.take().is_none();
+            if new.notice_ms == 0 {
+                self.undelivered = was_announced.then_some(LeaseEvent::NoticeWithdrawn);
+            } else {
+                let delay = left(hold.notice_starts_at_ms).unwrap_or_default();
+                (self.undelivered, self.announcement) = (None, Some((now + delay, new.notice_ms)));
+            }
         }
         Ok(())
     }

@@ -49,6 +49,8 @@ pub(crate) struct NodeFollower {
     metrics: Arc<Metrics>,
     /// `None` until they have been listed.
     nodes: Mutex<Option<Nodes>>,
+    /// The resources that were over their limit at the last poll.
+    overdrawn: Mutex<BTreeSet<String>>,
     /// The supply at the last adjustment. It is locked during one.
     followed: tokio::sync::Mutex<Option<Amounts>>,
 }
@@ -82,12 +84,22 @@ impl NodeFollower {
             ledger,
             catalog,
             nodes: Mutex::default(),
+            overdrawn: Mutex::default(),
             followed: tokio::sync::Mutex::default(),
         })
     }
 
     fn nodes(&self) -> MutexGuard<'_, Option<Nodes>> {
         self.nodes.lock().expect("nothing panics while it holds the nodes")
+    }
+
+    fn overdrawn(&self) -> MutexGuard<'_, BTreeSet<String>> {
+        self.overdrawn.lock().expect("nothing panics while it holds the resources")
+    }
+
+    /// Whether more of a hold's GPUs are granted than the nodes have.
+    pub(crate) fn is_overdrawn(&self, hold: &v1::Hold) -> bool {
+        hold.lines.iter().any(|line| self.overdrawn().contains(&line.resource))
     }
 
     pub(crate) async fn check_setup(&self) -> Result<(), Error> {
@@ -184,40 +196,44 @@ impl NodeFollower {
         let Some(nodes) = nodes.as_ref().filter(|_| self.cache.listed_at(&Kind::Pod).is_some()) else {
             return Ok(None);
         };
-        let (usable, unusable): (Vec<_>, Vec<_>) = nodes.values().partition(|node| node.is_usable());
-        let mut parts: Vec<_> = usable.into_iter().map(|node| (node, node.gpus())).collect();
-        let unusable: BTreeSet<_> = unusable.into_iter().map(|node| node.metadata.name.as_str()).collect();
-        if !unusable.is_empty() {
-            for (scope, pod) in self.cache.gpu_pods_on(|node| unusable.contains(node)) {
-                let is_in_pool = format!("{scope}/").starts_with(&format!("{pool}/"));
-                let Some(placement) = pod.placement.as_ref().filter(|_| is_in_pool) else { continue };
+        let (mut held, prefix) = (BTreeMap::<_, Amounts>::new(), format!("{pool}/"));
+        for (scope, pod) in self.cache.gpu_pods() {
+            if let Some(placement) =
+                pod.placement.as_ref().filter(|_| scope == pool || scope.starts_with(&prefix))
+            {
                 let gpus = pod.amounts.iter().filter(|(name, _)| is_gpu(name));
-                parts.push((
-                    &nodes[&placement.node],
-                    gpus.map(|(name, count)| (name.clone(), *count)).collect(),
-                ));
+                let gpus = gpus.map(|(name, count)| (name.clone(), *count)).collect();
+                usage::add(held.entry(placement.node.clone()).or_default(), gpus);
             }
         }
         let mut supply = Amounts::new();
-        for (node, mut gpus) in parts.into_iter().filter(|(_, gpus)| !gpus.is_empty()) {
+        for (name, node) in nodes {
+            // While its device plugin restarts, a ready node reports fewer GPUs than its pods have.
+            let mut gpus = held.remove(name).unwrap_or_default();
+            if node.is_usable() {
+                usage::raise(&mut gpus, node.gpus());
+            }
             gpus.extend(scopes::of_selector(&node.metadata.labels));
             usage::add(&mut supply, self.catalog.convert(&gpus).map_err(Error::Invalid)?);
         }
         Ok(Some(supply))
     }
 
-    /// The present limits of a pool on GPUs.
+    /// The present limits of a pool on GPUs. It also notes which of them are exceeded.
     async fn limits(&self, pool: &str) -> Result<Amounts, Error> {
-        let mut limits = Amounts::new();
+        let (mut limits, mut overdrawn) = (Amounts::new(), BTreeSet::new());
         for resource in self.catalog.gpu_resources() {
             let quota = match Box::pin(self.ledger.client.get_quota(pool, &resource)).await {
                 Err(ClientError::Rejected { status, .. }) if status.code() == tonic::Code::NotFound => None,
                 found => found?.quota,
             };
-            if let Some(limit) = quota.and_then(|quota| quota.counters?.effective_limit) {
+            let counters = quota.and_then(|quota| quota.counters);
+            if let Some(v1::Counters { effective_limit: Some(limit), over_by: Some(excess), .. }) = counters {
+                overdrawn.extend((!plan::amount(&excess)?.is_zero()).then(|| resource.clone()));
                 limits.insert(resource, plan::amount(&limit)?);
             }
         }
+        *self.overdrawn() = overdrawn;
         Ok(limits)
     }
 

@@ -7,7 +7,7 @@
 //! | `reserve`, `reclaim` | the reservation of an admitted object; standbys for a denied pod |
 //! | `mutate`, `place` | `/mutate`, which queues workloads; `/place`, which chooses a GPU type |
 //! | `workload` | `/warn`, which tells the author of a workload what its pods will meet |
-//! | `uncounted`, `labels` | devices that no quota counts; warnings of ignored labels |
+//! | `uncounted`, `requests`, `labels` | devices that no quota counts; missing requests; warnings of ignored labels |
 //! | `namespaces`, `submitter` | the scope of a namespace; `/stamp`, which names the user within it |
 
 pub(crate) mod claims;
@@ -16,6 +16,7 @@ pub(crate) mod mutate;
 pub(crate) mod namespaces;
 pub(crate) mod place;
 pub(crate) mod reclaim;
+mod requests;
 pub(crate) mod reserve;
 mod review;
 pub(crate) mod submitter;

@@ -5,13 +5,13 @@ use std::time::Duration;
 
 use quorate_client::Client;
 use quorate_client::v1::rejection::Reason;
-use rust_decimal::Decimal;
 use serde_json::Value;
 use tokio::time::Instant;
 
 use super::claims::ClaimGuard;
 use super::labels::LabelWarnings;
 use super::namespaces::Namespaces;
+use super::requests::missing_requests;
 use super::reserve::{AdmissionDemand, Reserver};
 use super::review::{Request, Review, Verdict, allow, answer_failure, parse, refusal, reviewed};
 use super::submitter::Submitters;
@@ -30,7 +30,7 @@ use crate::model::kind::Kind;
 use crate::model::marks::{SUBMITTER, booking};
 use crate::model::object::{Object, Reference};
 use crate::model::scope;
-use crate::model::usage::{Amounts, Usage, growth, pod, scopes};
+use crate::model::usage::{Amounts, Usage, growth};
 use crate::model::workload::Workload;
 use crate::queue::guard::Guard;
 
@@ -188,7 +188,7 @@ impl Validator {
     ) -> Result<Option<String>, Error> {
         let checking = async {
             self.devices.check_gpus(&demand.scope, &demand.object.kind, new).await?;
-            match self.missing_requests(client, &demand.scope, new).await {
+            match missing_requests(client, &self.catalog, &demand.scope, new).await {
                 Ok(Some(problem)) if self.needs_requests => Err(Error::Invalid(problem)),
                 Err(_) if !self.needs_requests => Ok(None),
                 missing => missing,
@@ -205,28 +205,6 @@ impl Validator {
             Err(_) if self.sizer.is_left_to_gang(&demand.new) => Ok(None),
             checked => checked,
         }
-    }
-
-    /// Names the containers that escape a quota on CPU or memory, in the words of a `ResourceQuota`.
-    async fn missing_requests(
-        &self,
-        client: &Client,
-        scope: &str,
-        object: &Object,
-    ) -> Result<Option<String>, Error> {
-        let mut missing = Vec::new();
-        for (name, containers) in pod::unspecified(object) {
-            let mut probe = scopes::markers(&Kind::Pod, object);
-            probe.insert(name.to_owned(), Decimal::ONE);
-            let probe = self.catalog.convert(&probe).map_err(Error::Invalid)?;
-            // A remembered quota is confirmed, since no reservation would show that it was deleted.
-            let probe = self.catalog.governed_from_memory(scope, &probe).unwrap_or(probe);
-            if !self.catalog.governed_now(client, scope, probe).await?.is_empty() {
-                missing.push(format!("{name} for: {}", containers.join(",")));
-            }
-        }
-        Ok((!missing.is_empty())
-            .then(|| format!("failed quota: {scope}: must specify {}", missing.join("; "))))
     }
 
     /// `None` if the object takes nothing more, or its namespace has no scope.

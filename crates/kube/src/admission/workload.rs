@@ -10,6 +10,7 @@ use serde_json::value::RawValue;
 use serde_json::{Value, json};
 use tokio::time::{Instant, timeout_at};
 
+use super::requests::missing_requests;
 use super::review::{Request, Review, refusal, reviewed};
 use super::submitter::Submitters;
 use super::uncounted::DeviceWarnings;
@@ -20,6 +21,7 @@ use crate::model::object::{Object, nested};
 use crate::model::scope;
 
 pub(crate) struct WorkloadCheck {
+    pub needs_requests: bool,
     pub devices: Arc<DeviceWarnings>,
     pub submitters: Arc<Submitters>,
 }
@@ -55,6 +57,18 @@ impl WorkloadCheck {
     async fn check(&self, request: &Request, namespace: &str, pod: &Object) -> Result<(), Error> {
         let Some(mapped) = self.devices.namespaces.scope_of(namespace).await? else { return Ok(()) };
         self.submitters.check(request, &mapped, pod).await?;
-        self.devices.check_gpus(&scope::resolve(&mapped, scope::submitter(pod)), &Kind::Pod, pod).await
+        let (devices, scope) = (&self.devices, scope::resolve(&mapped, scope::submitter(pod)));
+        devices.check_gpus(&scope, &Kind::Pod, pod).await?;
+        if self.needs_requests
+            && let Some(problem) = missing_requests(&devices.client, &devices.catalog, &scope, pod).await?
+        {
+            // A LimitRange may add the requests to the pods.
+            let (kind, mut has_defaults) = (Kind::of_name("limitranges"), false);
+            devices.namespaces.api.list(&kind, Some(namespace), "", |_| has_defaults = true).await?;
+            if !has_defaults {
+                return Err(Error::Invalid(problem));
+            }
+        }
+        Ok(())
     }
 }

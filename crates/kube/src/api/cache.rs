@@ -130,11 +130,10 @@ impl Cache {
             .map(|(_, found)| Arc::clone(found))
     }
 
-    /// The pods with GPUs that are on one of some nodes, each with its scope.
-    pub(crate) fn gpu_pods_on(&self, is_wanted: impl Fn(&str) -> bool) -> Vec<(String, Arc<Footprint>)> {
+    /// The pods with GPUs, each with its scope.
+    pub(crate) fn gpu_pods(&self) -> Vec<(String, Arc<Footprint>)> {
         let view = &self.state().view;
-        let pods =
-            view.objects.iter().filter(|(_, it)| it.placement.as_ref().is_some_and(|at| is_wanted(&at.node)));
+        let pods = view.objects.iter().filter(|(_, it)| it.placement.is_some());
         pods.filter_map(|(pod, it)| {
             Some((it.scope(view.scopes.get(&pod.namespace)?.as_ref()?), Arc::clone(it)))
         })

@@ -27,7 +27,9 @@ pub(crate) async fn swap(
     let (mut old, mut givers) = (old.iter().collect::<Vec<_>>(), Vec::new());
     // The standby of another GPU type stays whole for another pod.
     old.sort_by_key(|hold| hold.lines.iter().any(|line| !lacking.contains_key(&line.resource)));
-    for hold in old.into_iter().filter(|hold| hold.lines.iter().all(|it| Some(&it.scope) == scope.as_ref())) {
+    for hold in
+        old.into_iter().filter(|hold| hold.lines.iter().all(|it| may_pass(&it.scope, scope.as_deref())))
+    {
         let held = holds::amounts(hold)?;
         let kept = growth(&lacking, &held);
         if kept != held {
@@ -57,6 +59,13 @@ pub(crate) async fn swap(
     swapped
 }
 
+/// Room stays within a team when another user edits its workload, or when the team gets a scope for each user.
+fn may_pass(from: &str, to: Option<&str>) -> bool {
+    let team = to.and_then(|to| Some(to.rsplit_once('/')?.0));
+    Some(from) == to
+        || team.is_some_and(|team| from == team || from.rsplit_once('/').is_some_and(|it| it.0 == team))
+}
+
 /// A swap in which `returns` free all that `request` takes.
 async fn swap_equal(
     ledger: &Ledger,
@@ -68,8 +77,13 @@ async fn swap_equal(
     let has_same_terms = givers.iter().all(|it| it.preemptible == request.preemptible);
     let is_same_run = request.run_ms.is_some() && givers.iter().all(|it| it.ends_at_ms != 0);
     let capacities = holds::requested(&request)?;
+    let scope = request.lines.first().map(|line| line.scope.clone());
+    let is_same_scope =
+        givers.iter().flat_map(|it| &it.lines).all(|line| Some(&line.scope) == scope.as_ref());
     let is_passed = |blocking: &v1::Blocking| match blocking.rule() {
-        v1::Rule::Earmarked | v1::Rule::Rate => true,
+        v1::Rule::Earmarked => true,
+        _ if !is_same_scope => false,
+        v1::Rule::Rate => true,
         v1::Rule::Guaranteed => is_same_run,
         _ => !capacities.contains_key(&blocking.resource),
     };

@@ -141,6 +141,11 @@ impl Object {
         self.status.phase == "Running" && !self.is_terminating() && (self.is_ready() || has_unready)
     }
 
+    /// Whether the scheduler has found no node for a pod.
+    pub(crate) fn is_unschedulable(&self) -> bool {
+        self.status.conditions.iter().any(|it| it.kind == "PodScheduled" && it.reason == "Unschedulable")
+    }
+
     pub(crate) fn is_terminating(&self) -> bool {
         self.metadata.deletion_timestamp.is_some()
     }

@@ -361,7 +361,11 @@ impl Wiring {
             validator: self.validator(queues, namespaces, devices.clone(), submitters.clone()),
             mutator,
             placer,
-            workloads: WorkloadCheck { devices, submitters: submitters.clone() },
+            workloads: WorkloadCheck {
+                needs_requests: self.settings.needs_requests,
+                devices,
+                submitters: submitters.clone(),
+            },
             submitters,
             watches: self.watches.clone(),
             metrics: self.metrics.clone(),

@@ -150,7 +150,7 @@ pub(super) async fn poll(queue: &Queue) {
         // The poll of the holds reports an outage.
         let Ok(listed) = holds::list(&queue.ledger.client, &consumer, "").await else { continue };
         let mut states = BTreeMap::new();
-        for hold in listed.holds.iter().filter(|hold| !is_waiting(hold) && !hold.lasting) {
+        for hold in listed.holds.iter().filter(|hold| !is_waiting(hold)) {
             let payer: Vec<_> =
                 hold.lines.iter().map(|line| (line.scope.clone(), line.resource.clone())).collect();
             if !states.contains_key(&payer) {

@@ -1,5 +1,6 @@
-//! The PriorityClass of preemptible pods.
+//! PriorityClasses: the priority that one gives a Job in the queue, and the class of preemptible pods.
 
+use kube::api::{DynamicObject, ListParams};
 use serde_json::{Value, json};
 
 use crate::api::client::{Api, Lookup};
@@ -7,6 +8,17 @@ use crate::api::permissions::{PREEMPTIBLE_CLASS, PRIORITY_CLASSES, Permissions};
 use crate::common::error::Error;
 use crate::model::kind::Kind;
 use crate::model::object::Object;
+
+/// The value of a class above that of the cluster's default class, so that ordinary work keeps the priority 0.
+pub(super) async fn priority_of_class(api: &Api, name: &str) -> kube::Result<Option<i32>> {
+    let resource = api.resource(&Kind::of_name(PRIORITY_CLASSES));
+    let classes =
+        kube::Api::<DynamicObject>::all_with(api.client(), &resource).list(&ListParams::default()).await?;
+    let value = |class: &DynamicObject| i32::try_from(class.data["value"].as_i64()?).ok();
+    let usual = classes.iter().filter(|class| class.data["globalDefault"] == true).filter_map(value).min();
+    let named = classes.iter().find(|class| class.metadata.name.as_deref() == Some(name)).and_then(value);
+    Ok(named.map(|named| named.saturating_sub(usual.unwrap_or(0))))
+}
 
 /// The patch that lets the scheduler clear a node of a preemptible pod, if the operator has created the class for it.
 /// Reclaim frees quota, which may lie on several nodes. `spec` is the path of the pod's spec, or the template's.

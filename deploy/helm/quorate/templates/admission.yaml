@@ -27,7 +27,9 @@ rules:
   # A queued Job has the priority of its class. Preemptible pods get the class quorate-preemptible, if it exists.
   - apiGroups: [scheduling.k8s.io]
     resources: [priorityclasses]
-    verbs: [get]
+    verbs: [get, list]
+  # A workload without requests is refused, unless a LimitRange may add them.
+  - {apiGroups: [""], resources: [limitranges], verbs: [list]}
   {{- range $webhook.count }}
   - apiGroups: [{{ splitList "." . | rest | join "." | quote }}]
     resources: [{{ splitList "." . | first | quote }}]

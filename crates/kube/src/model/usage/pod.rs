@@ -104,7 +104,9 @@ pub(crate) fn unspecified(pod: &Object) -> Vec<(&'static str, Vec<&str>)> {
     let lacking = |name: &'static str| {
         let (side, resource) = name.split_once('.')?;
         let containers = pod.spec.all_containers().filter(|Container { resources, .. }| {
-            !(if side == "limits" { &resources.limits } else { &resources.requests }).contains_key(resource)
+            // A limit is the default of its request, which a template does not show yet.
+            !resources.limits.contains_key(resource)
+                && (side == "limits" || !resources.requests.contains_key(resource))
         });
         let mut names: Vec<_> = containers.map(|container| container.name.as_str()).collect();
         names.sort_unstable();

@@ -4,8 +4,7 @@
 use serde_json::{Value, json};
 
 use super::Job;
-use crate::api::client::Lookup;
-use crate::api::permissions::{PREEMPTIBLE_CLASS, PRIORITY_CLASSES, Permissions};
+use crate::api::permissions::{PREEMPTIBLE_CLASS, Permissions};
 use crate::common::error::Error;
 use crate::model::kind::Kind;
 use crate::model::marks::{
@@ -13,7 +12,7 @@ use crate::model::marks::{
 };
 use crate::model::object::{Metadata, Object};
 use crate::queue::Queue;
-use crate::queue::priority_class::preemptible_class;
+use crate::queue::priority_class::{preemptible_class, priority_of_class};
 
 const DISRUPTION: &str = "DisruptionTarget";
 
@@ -37,12 +36,15 @@ pub(super) async fn complete(
         (namespace.metadata.annotations, &job.spec.template, &queue.config.gpu_types);
     let class = &template.spec.priority_class_name;
     if !["", PREEMPTIBLE_CLASS].contains(&class.as_str()) {
-        match queue.api.look_up(&Kind::of_name(PRIORITY_CLASSES), None, class).await? {
-            Lookup::Found(class) => drop(defaults.insert(PRIORITY.to_owned(), class["value"].to_string())),
-            Lookup::Missing => {}
-            Lookup::Forbidden => warnings.push(
-                "priorityClassName does not count in the queue: apply this release's rbac.yaml".to_owned(),
-            ),
+        match Box::pin(priority_of_class(&queue.api, class)).await {
+            Ok(priority) => defaults.extend(priority.map(|it| (PRIORITY.to_owned(), it.to_string()))),
+            Err(kube::Error::Api(status)) if status.is_forbidden() => {
+                warnings.push(
+                    "priorityClassName does not count in the queue: apply this release's rbac.yaml"
+                        .to_owned(),
+                );
+            }
+            Err(error) => return Err(error.into()),
         }
     }
     let stated = job.annotations();

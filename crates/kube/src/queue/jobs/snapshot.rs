@@ -62,7 +62,8 @@ impl Snapshot {
     /// A grant with the deadline that runs while some of its pods are not ready. Each success restarts it, since short
     /// pods may never be ready together.
     pub(super) fn with_readiness(&self, grant: &Grant, job: &Job, new_deadline_ms: Option<u64>) -> Grant {
-        let counts = |pod: &&Object| pod.is_running() && (grant.was_ready || pod.is_ready());
+        let has_started = grant.was_ready || grant.ready_by_ms.is_none();
+        let counts = |pod: &&Object| pod.is_running() && (has_started || pod.is_ready());
         let is_whole = self.pods.iter().filter(counts).count() >= job.slots().min(grant.slots);
         let has_progressed = job.succeeded() > grant.succeeded_before;
         let ready_by_ms = match grant.ready_by_ms {
@@ -70,7 +71,7 @@ impl Snapshot {
             Some(deadline_ms) if !has_progressed => Some(deadline_ms),
             _ => new_deadline_ms,
         };
-        let was_ready = grant.was_ready || is_whole || has_progressed;
+        let was_ready = has_started || is_whole || has_progressed;
         Grant { ready_by_ms, was_ready, succeeded_before: job.succeeded(), ..grant.clone() }
     }
 

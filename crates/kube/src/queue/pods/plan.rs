@@ -121,7 +121,7 @@ impl Snapshot<'_> {
     async fn note_budgets(&self, record: &mut Batches) -> Result<(), Error> {
         let mut known = BTreeMap::new();
         for batch in record.batches.iter_mut().filter(|batch| batch.is_open()) {
-            let is_service = self.members(batch).iter().all(|pod| pod.spec.restart_policy == "Always");
+            let is_service = self.members(batch).iter().all(|pod| pod.is_replica());
             let Some(hold) = self.holds.get(&batch.number).filter(|_| !is_service) else { continue };
             let question =
                 (hold.lines.first().map(|line| &line.scope), holds::amounts(hold)?, batch.budget_notice_ms);
@@ -154,6 +154,10 @@ impl Snapshot<'_> {
             record.whole_by_ms.or(self.gang.queue.config.ready_by_ms(record.timeouts)).filter(|_| is_stuck);
     }
 
+    fn is_stranded_replica(&self, batch: &Batch) -> bool {
+        matches!(self.members(batch)[..], [pod] if pod.is_replica() && pod.is_unschedulable() && self.group_size() == 1)
+    }
+
     fn reason_to_revoke(&self, batch: &Batch, whole_by_ms: Option<u64>) -> Option<&'static str> {
         match self.holds.get(&batch.number).filter(|hold| !is_waiting(hold)) {
             _ if let Some((at_ms, reason)) = self.stop(batch)
@@ -164,6 +168,10 @@ impl Snapshot<'_> {
             // A hold ends when it has shrunk to nothing.
             None if batch.has_hold && batch.phase != Phase::Shrinking && !self.has_lost(batch) => {
                 Some("its hold was released")
+            }
+            // Its successor queues, and so reclaims the GPUs from a borrower.
+            Some(hold) if self.gang.queue.nodes.is_overdrawn(hold) && self.is_stranded_replica(batch) => {
+                Some("the nodes have fewer GPUs than are granted")
             }
             _ => batch.ready_by_ms.into_iter().chain(whole_by_ms).any(is_past).then_some(NOT_READY),
         }

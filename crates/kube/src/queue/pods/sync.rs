@@ -396,7 +396,11 @@ impl Snapshot<'_> {
         }
         let open: Vec<_> = record.batches.iter().filter(|batch| batch.is_open()).collect();
         let deadlines = open.iter().flat_map(|it| [it.ready_by_ms, self.stop(it).map(|it| it.0)]);
-        Ok((!open.is_empty()).then(|| until_first(deadlines.chain([record.whole_by_ms]).flatten())))
+        let delay = until_first(deadlines.chain([record.whole_by_ms]).flatten());
+        // No event tells a stranded pod that the pool has lost a node.
+        let is_stranded =
+            self.pods.values().any(|pod| pod.object.is_replica() && pod.object.is_unschedulable());
+        Ok((!open.is_empty()).then(|| if is_stranded { delay.min(RECHECK) } else { delay }))
     }
 
     /// Shows a state on the pods of a batch, and as an Event of the first. `Admitted` removes their gates.

@@ -41,9 +41,9 @@ impl Situation<'_> {
         let state = self.cx.state;
         let mut eligible = Eligible { least_end, ..Eligible::default() };
         let mut search = Search::new(self, eligible.clone());
-        let (shortfalls, found) = (search.shortfalls(), search.run());
+        let found = search.run();
         *work += search.candidates.work;
-        let mut victims = found?;
+        let (mut victims, shortfalls) = (found?, search.shortfalls());
         if victims.iter().any(|victim| notice::is_protected(state, victim.id, self.time)) {
             let unprotected = Eligible { unprotected_at: Some(self.time), ..eligible.clone() };
             if let Some(older) = self.replace(&victims, &unprotected, work) {

@@ -30,3 +30,12 @@ pub(crate) fn end(state: &State, lines: &[HoldLine], granted_at: LogTime, time: 
     let ordinary = time.saturating_add(state.tree.notice_of(lines));
     ordinary.max(granted_at.saturating_add(min_run_ms(state, lines)))
 }
+
+impl State {
+    /// Of a victim under a minimum run time: the time from which only its ordinary notice remains.
+    pub fn notice_start(&self, id: HoldId) -> Option<LogTime> {
+        let (notice, hold) = (self.preemptible(id)?.notice?, self.live_hold(id)?);
+        (min_run_ms(self, &hold.lines) > 0)
+            .then(|| notice.until.saturating_sub(self.tree.notice_of(&hold.lines)))
+    }
+}

@@ -76,10 +76,10 @@ impl<'a> Search<'a> {
 
     /// The units that it lacks of each short resource, before any victim.
     pub(super) fn shortfalls(&self) -> Vec<(ResourceId, i128)> {
-        let mut lacking = BTreeMap::new();
+        let (loads, mut lacking) = (self.before.clone().with(&self.demand, 1), BTreeMap::new());
         for &(place, ceiling) in self.ceilings.iter().filter(|(place, _)| self.short.contains(&place.1)) {
             let most = lacking.entry(place.1).or_insert(0);
-            *most = self.candidates.loads.room(place, ceiling).saturating_neg().max(*most);
+            *most = loads.room(place, ceiling).saturating_neg().max(*most);
         }
         lacking.into_iter().collect()
     }
