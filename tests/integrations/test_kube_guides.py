@@ -10,7 +10,7 @@ from guide import blocks, run_guide, run_script
 from harness import PATIENCE, ROOT, eventually, running
 from kube_setup import MANIFESTS, SCOPE, SET_UP_GUIDE, Kube, events
 from nodes import Nodes
-from queued_jobs import MUTATING, Pool, becomes, gpu_pod, register
+from queued_jobs import MUTATING, Pool, becomes, register
 from serve_control_plane import CONFIG, gpu_nodes
 
 JOBS_GUIDE = "docs/integrations/kubernetes-jobs.md"
@@ -38,7 +38,8 @@ def set_up_gpu_pool(kube: Kube) -> None:
 def await_stamps(kube: Kube) -> None:
     """The API server learns of a webhook a moment after storing it."""
     path = "/api/v1/namespaces/vision/pods?dryRun=All"
-    becomes(lambda: 'quorate.io/submitter":' in kube.server.call("POST", path, gpu_pod(0), check=False).text, True)
+    pod = yaml.safe_load((MANIFESTS / "example-pod.yaml").read_text())
+    becomes(lambda: 'quorate.io/submitter":' in kube.server.call("POST", path, pod, check=False).text, True)
 
 
 @pytest.fixture

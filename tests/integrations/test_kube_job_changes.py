@@ -57,8 +57,8 @@ def test_a_job_grows_without_losing_a_pod(pool, vision, node):
 
 
 def test_a_job_keeps_its_place_when_defaults_enlarge_its_pods(pool, vision, node):
-    node.run("quota", "set", "pool", "vcpus", "100")
     blocker = vision.create(gpu_pod(4))
+    node.run("quota", "set", "pool", "vcpus", "100")
     vision.create(manifest("LimitRange", {"limits": [{"type": "Container", "defaultRequest": {"cpu": "3"}}]}))
     first = Job(vision, gang(2, 2))
     first.shows("Queued")

@@ -42,14 +42,7 @@ pub(crate) async fn swap(
         return Box::pin(swap_equal(ledger, &givers, returns, request)).await;
     };
     // Growth is reserved on its own, so that forcing the swap cannot pass a limit.
-    let more = v1::ReserveRequest {
-        key: String::new(),
-        lines: holds::lines(&scope, &lacking),
-        consumer: ledger.consumer_of(GROWTH_FAMILY),
-        commit: false,
-        ttl_ms: Some(GROWTH_TTL_MS),
-        ..request.clone()
-    };
+    let more = v1::ReserveRequest { lines: holds::lines(&scope, &lacking), ..temporary(ledger, &request) };
     let hold_id = Box::pin(holds::reserve(&ledger.client, more)).await?.hold_id;
     returns.push(Command::Release(v1::ReleaseRequest { hold_id, ..Default::default() }));
     let swapped = Box::pin(swap_equal(ledger, &givers, returns, request)).await;
@@ -57,6 +50,26 @@ pub(crate) async fn swap(
         ledger.release(hold_id, None).await?;
     }
     swapped
+}
+
+/// The same request for a hold that expires within seconds.
+fn temporary(ledger: &Ledger, request: &v1::ReserveRequest) -> v1::ReserveRequest {
+    v1::ReserveRequest {
+        key: String::new(),
+        consumer: ledger.consumer_of(GROWTH_FAMILY),
+        commit: false,
+        ttl_ms: Some(GROWTH_TTL_MS),
+        ..request.clone()
+    }
+}
+
+/// An atomic batch creates no scope for a new user. A single reservation does, even if it is denied.
+async fn create_scope(ledger: &Ledger, request: &v1::ReserveRequest) -> Result<(), Error> {
+    match Box::pin(holds::reserve(&ledger.client, temporary(ledger, request))).await {
+        Ok(grant) => ledger.release(grant.hold_id, None).await.map(drop),
+        Err(error) if error.is_denial() => Ok(()),
+        Err(error) => Err(error),
+    }
 }
 
 /// Room stays within a team when another user edits its workload, or when the team gets a scope for each user.
@@ -90,6 +103,7 @@ async fn swap_equal(
     while let Err(error) = exchange(&ledger.client, &returns, &request, None).await {
         match error.reason() {
             Some(Reason::TtlTooLong(limit)) => request.ttl_ms = Some(limit.maximum_ms),
+            Some(Reason::UnknownScopes(_)) => create_scope(ledger, &request).await?,
             Some(Reason::Denied(denied))
                 if has_same_terms
                     && request.mode() != v1::Mode::Force

@@ -133,7 +133,7 @@ impl Budgets<'_> {
             }
             let blocking = Some(self.shortages(&error)).filter(|blocking| !blocking.is_empty());
             return Ok(blocking.map(|blocking| {
-                let reason = Some(Reason::Denied(v1::rejection::Denied { blocking, ..Default::default() }));
+                let reason = Some(Reason::Denied(v1::rejection::Denied { blocking }));
                 let reasons = reasons(&v1::Rejection { reason, ..Default::default() });
                 format!("its budget does not cover its activeDeadlineSeconds\n{reasons}")
             }));

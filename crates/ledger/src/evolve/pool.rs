@@ -305,6 +305,7 @@ impl State {
         spent.find_map(|&Touched { scope, resource, .. }| {
             let mut claimants = self.pool.claimants(self.root_of(scope)).take(MAX_WATCHED_CLAIMANTS);
             let unpaid = claimants.find(|it| {
+                let Some(run_ms) = it.terms.run_ms else { return false };
                 let lines =
                     it.lines.iter().filter(|line| self.is_within(line.scope, scope) && !it.terms.commit);
                 let flows = lines
@@ -313,7 +314,7 @@ impl State {
                     .filter(|flow| flow.budget == resource)
                     .map(|flow| flow.units)
                     .fold(0, i128::saturating_add);
-                let cost = hourly.saturating_mul(it.terms.run_ms.unwrap_or(0).into()) / HOUR;
+                let cost = hourly.saturating_mul(run_ms.into()) / HOUR;
                 let caps = self
                     .account(scope, resource)
                     .into_iter()

@@ -10,7 +10,7 @@ use super::{
     Waiter, legacy,
 };
 use crate::hold::Holds;
-use crate::tree::places_at;
+use crate::tree::{Scope, places_at};
 use crate::value::rules::Since;
 use crate::value::version::Version;
 use crate::{HoldId, LogTime, Place, ResourceKind, Revision, ScopeId, Tree, rules};
@@ -172,8 +172,7 @@ impl Pool {
         let set =
             lent.filter_map(|place| tree.set_notice((scope, place.1))).chain(of_teams.map(|(key, _)| key.1));
         // A hold that was just granted keeps its room for its minimum run time.
-        let quotas =
-            tree.path_up(scope).flat_map(|above| above.accounts()).filter_map(|it| it.quota.as_ref());
+        let quotas = tree.path_up(scope).flat_map(Scope::accounts).filter_map(|it| it.quota.as_ref());
         let min_runs = quotas.filter_map(|quota| quota.policy.sharing().min_run_ms);
         set.chain(min_runs).fold(tree.notice_at(scope, &[resource], &[]), u64::max)
     }
