@@ -240,10 +240,13 @@ def test_a_long_job_has_its_long_renewal_before_its_command_starts(pool: Nodes, 
     with job(pool, f"{ML}=1 --for 7d {consumer}", f"kill -KILL {pool.processes[1].pid}; {IDLE}") as run:
         line(run.stdout)
     pool.kill()
+    restarted_ms = time.time() * 1000
     pool.start()
     pool.leader()
-    (hold,) = holds(pool)
-    assert hold["expires_at_ms"] - hold["created_at_ms"] >= 480_000
+    # The second process of `run` may outlive the first, and release the hold.
+    first = pool.json_lines("events", "list", "--kind", "renewed")[0]
+    assert first["log_time_ms"] < restarted_ms
+    assert first["renewed"]["expires_at_ms"] - first["log_time_ms"] >= 480_000
 
 
 def test_a_job_whose_grant_expired_unseen_asks_again(pool: Nodes) -> None:

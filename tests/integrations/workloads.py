@@ -42,6 +42,12 @@ class Workload:
         app, named = {"app": self.name}, {"metadata": {"name": self.name}}
         labels = app | {"revision": str(self.revision)}
         spec = pod_spec(self.gpus) | {"terminationGracePeriodSeconds": 1, "nodeSelector": self.node_selector}
+        if not self.node_selector:
+            # It must not take the place of the pods that a test puts on a small node.
+            terms = [{"matchExpressions": [{"key": "rack", "operator": "DoesNotExist"}]}]
+            spec["affinity"] = {
+                "nodeAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": {"nodeSelectorTerms": terms}}
+            }
         spec["containers"][0]["resources"]["requests"] = {"cpu": "0"}
         template = {"metadata": {"labels": labels}, "spec": spec}
         if not self.serves:
