@@ -267,7 +267,8 @@ def test_the_released_chart_gains_a_path_secret_that_later_upgrades_keep(release
     subprocess.run(["tar", "-xC", released], input=archive, check=True)
     release.helm("install", released / CHART.relative_to(ROOT), IMAGE, WEBHOOK, "--create-namespace")
     generated, pod = upgrade("--reuse-values")
-    assert upgrade("--reuse-values") == upgrade("--reset-values", IMAGE, WEBHOOK) == (generated, pod)
+    released_default = "--set=webhook.missingRequests=warn"
+    assert upgrade("--reuse-values") == upgrade("--reset-values", IMAGE, WEBHOOK, released_default) == (generated, pod)
     chosen, restarted = upgrade("--reuse-values", f"--set=webhook.pathSecret={'a' * 32}")
     assert chosen == "a" * 32
     assert restarted["metadata"]["annotations"] != pod["metadata"]["annotations"]

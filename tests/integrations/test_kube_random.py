@@ -332,6 +332,7 @@ def run(kube, seed, count):
     except BaseException:
         print(kube.server.kubectl("get", "pods", "--all-namespaces").stdout)
         print(kube.nodes.run("hold", "list", "--include-waiters", code=None).stdout)
+        print(*kube.nodes.run("events", "list", "--limit", "100000", code=None).stdout.splitlines()[-80:], sep="\n")
         raise
 
 
