@@ -7,13 +7,13 @@ use crate::files::{apply, policy, save};
 use crate::harness::{Cluster, Settings};
 use crate::imports::single;
 
-async fn run_all(shell: &Shell, commands: &[&str]) {
+pub async fn run_all(shell: &Shell, commands: &[&str]) {
     for words in commands {
         shell.answer(words).await;
     }
 }
 
-async fn with_tokens() -> (Cluster, Shell) {
+pub async fn with_tokens() -> (Cluster, Shell) {
     let (cluster, shell) = single().await;
     run_all(&shell, &["scope create o", "scope create o/a", "scope create o/b"]).await;
     for resource in ["input_tokens", "output_tokens"] {
@@ -23,7 +23,7 @@ async fn with_tokens() -> (Cluster, Shell) {
     (cluster, shell)
 }
 
-async fn csv(shell: &Shell, arguments: &str) -> Vec<String> {
+pub async fn csv(shell: &Shell, arguments: &str) -> Vec<String> {
     let finished = shell.run(&format!("cost report {arguments} --csv")).await;
     assert_eq!(finished.code, Some(0), "{finished:?}");
     finished.stdout.lines().map(str::to_owned).collect()
@@ -57,10 +57,10 @@ async fn an_invoice_has_quantities_prices_and_the_payments_of_credits() {
     assert_eq!(
         csv(&shell, "o --by scope --by label:model --by resource").await,
         [
-            "scope,label:model,resource,quantity,unit_price,cost_usd,credits_paid",
-            "o/a,large,input_tokens,2000000,0.0000025,5,0.333333333",
-            "o/a,large,output_tokens,1000000,0.00001,10,0.666666667",
-            "o/b,large,input_tokens,400000,0.0000025,1,0",
+            "scope,label:model,resource,quantity,unit_price,cost_usd,credits_paid,calls",
+            "o/a,large,input_tokens,2000000,0.0000025,5,0.333333333,1",
+            "o/a,large,output_tokens,1000000,0.00001,10,0.666666667,1",
+            "o/b,large,input_tokens,400000,0.0000025,1,0,1",
         ]
     );
     let commands = [
@@ -72,10 +72,10 @@ async fn an_invoice_has_quantities_prices_and_the_payments_of_credits() {
     assert_eq!(
         csv(&shell, "o/a --by resource --itemize").await[1..],
         [
-            "(none),,,0,2",
-            "cost_usd,,,5.5,3.5",
-            "input_tokens,2000000,0.0000025,5,0.333333333",
-            "output_tokens,950000,0.00001,9.5,0.166666667"
+            "(none),,,0,2,0",
+            "cost_usd,,,5.5,3.5,1",
+            "input_tokens,2000000,0.0000025,5,0.333333333,1",
+            "output_tokens,950000,0.00001,9.5,0.166666667,1"
         ]
     );
     let report = shell.json("cost report o/a --by month --tz Asia/Tokyo --from 2020-01-01").await;
@@ -85,7 +85,12 @@ async fn an_invoice_has_quantities_prices_and_the_payments_of_credits() {
     assert_eq!(report["from_ms"], 1_577_804_400_000_u64);
     assert_eq!(
         csv(&shell, "o/a --by resource").await,
-        ["resource,cost_usd", "output_tokens,9.5", "cost_usd,5.5", "input_tokens,5"]
+        [
+            "resource,cost_usd,quantity,calls",
+            "output_tokens,9.5,950000,1",
+            "cost_usd,5.5,,1",
+            "input_tokens,5,2000000,1"
+        ]
     );
 
     run_all(
@@ -95,7 +100,12 @@ async fn an_invoice_has_quantities_prices_and_the_payments_of_credits() {
     .await;
     assert_eq!(
         csv(&shell, "o --itemize").await,
-        ["scope,cost_usd,credits_paid", "o,0,3", "o/a,20,6", "o/b,4,0"]
+        [
+            "scope,cost_usd,credits_paid,calls,input_tokens,output_tokens",
+            "o,0,3,0,0,0",
+            "o/a,20,6,2,2000000,950000",
+            "o/b,4,0,2,400000,0"
+        ]
     );
 }
 

@@ -81,6 +81,7 @@ mod stalls;
 mod standard_clients;
 mod tools;
 mod upgrade;
+mod usage_reports;
 mod values;
 #[path = "../../crates/store/tests/store/wal.rs"]
 mod wal;

@@ -52,7 +52,7 @@ async fn a_priced_budget_is_spent_refunded_reset_and_reported() {
     assert_eq!(shell.json("cost report acme").await["total"], "6");
     assert_eq!(
         shell.run("cost report acme --by resource --csv").await.stdout,
-        "resource,cost_usd\napi_calls,6\n"
+        "resource,cost_usd,quantity,calls\napi_calls,6,12,2\n"
     );
     verify(&shell).await;
 }

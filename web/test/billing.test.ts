@@ -239,6 +239,22 @@ scenario("the report's CSV names a month only if it covers all of it", { date },
   assert.equal((await saved(page, "Report CSV")).text, await node.shell(report));
 });
 
+scenario("the report shows free use, and who spent most on one model", {}, async (page, node) => {
+  await node.shell(`quorate scope create llm; quorate scope create llm/ada; quorate scope create llm/bob
+    quorate quota set llm api_calls unlimited; quorate price markup 50% --scope llm
+    quorate consume llm/ada:api_calls=3 --cost 2 --label model=large
+    quorate consume llm/bob:api_calls=4321 --cost 0 --label model=free`);
+  await page.goto("/#/cost");
+  await sees(card(page, "Report"), "Reported cost", "$3.00", "$2.00", "api_calls", "bob", "4,321");
+  await field(page, "Only labels").fill("model=large");
+  await gone(card(page, "Report").getByText("bob"));
+  await sees(card(page, "Report"), "ada");
+  const report = "quorate cost report llm --by day --by scope --by resource --label model=large --csv";
+  assert.equal((await saved(page, "Report CSV")).text, await node.shell(report));
+  await field(page, "Only labels").fill("large");
+  await sees(page.locator("main"), "Write each label as key=value");
+});
+
 test("no CSV cell begins a formula, and a negative figure stays a number", () => {
   for (const formula of ["=1+1", "+1", "-1", "@SUM(A1)", "  =1", "＝1"]) assert.equal(csvCell(formula), `'${formula}`);
   assert.equal(csvCell('a; "+1;=2'), `a;' "+1;'=2`);

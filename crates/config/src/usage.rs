@@ -46,19 +46,32 @@ impl UsageSettings {
 #[derive(Debug, Clone, Default, PartialEq, Eq, Deserialize)]
 #[serde(default, deny_unknown_fields)]
 pub struct CostSettings {
-    /// The labels that sums of costs lose when they are rolled up.
+    /// Labels that reports keep permanently, however many values they have.
+    pub keep_labels: Vec<String>,
+    /// Labels that reports keep only as long as the sums by the minute.
     pub drop_labels: Vec<String>,
 }
 
 impl CostSettings {
-    pub(super) fn problems(&self) -> impl Iterator<Item = (String, String)> {
-        let bad = self
-            .drop_labels
-            .iter()
-            .filter(|key| key.is_empty() || key.trim() != *key || key.starts_with("label:"));
-        bad.map(|key| {
-            ("costs.drop_labels".to_owned(), format!("has {key:?}; write the key of a label, like \"uid\""))
-        })
+    pub(super) fn problems(&self) -> Vec<(String, String)> {
+        let mut problems = Vec::new();
+        for (setting, keys) in
+            [("costs.keep_labels", &self.keep_labels), ("costs.drop_labels", &self.drop_labels)]
+        {
+            for key in
+                keys.iter().filter(|key| key.is_empty() || key.trim() != *key || key.starts_with("label:"))
+            {
+                problems.push((
+                    setting.to_owned(),
+                    format!("has {key:?}; write the key of a label, like \"uid\""),
+                ));
+            }
+        }
+        for key in self.keep_labels.iter().filter(|key| self.drop_labels.contains(key)) {
+            let problem = format!("has {key:?}, which costs.drop_labels has too; remove it from one of them");
+            problems.push(("costs.keep_labels".to_owned(), problem));
+        }
+        problems
     }
 }
 

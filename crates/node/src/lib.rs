@@ -150,8 +150,8 @@ pub struct Parts {
     /// How long usage over time is kept.
     pub usage_retention: usage::Retention,
     pub archive: Option<quorate_engine::archive::ArchiveSettings>,
-    /// The labels that the cost projection leaves out.
-    pub drop_labels: Vec<String>,
+    /// The labels that cost reports keep or drop.
+    pub cost_labels: quorate_engine::projection::costs::LabelSettings,
     pub schedules_backups: bool,
     /// Whether the event tree is pruned; by default, if the archive has every event.
     pub prunes_tree: Option<bool>,
@@ -214,7 +214,7 @@ impl Node {
         let (projections, projector) = read::projections::open(
             context.clone(),
             parts.usage_retention,
-            &parts.drop_labels,
+            parts.cost_labels.clone(),
             parts.prunes_tree,
         )?;
         let tree = Arc::new(EventTree::new(context.clone(), projections.clone()));

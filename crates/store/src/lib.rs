@@ -11,11 +11,13 @@
 #![warn(unreachable_pub, clippy::unwrap_used)]
 #![warn(clippy::cast_possible_truncation, clippy::cast_possible_wrap, clippy::cast_sign_loss)]
 
+pub mod counters;
 pub mod memory;
 pub mod rocks;
 pub mod simulated;
 mod transfer;
 
+use std::collections::BTreeMap;
 use std::fmt;
 use std::future::Future;
 use std::ops::Range;
@@ -29,6 +31,9 @@ pub const FORMAT: u32 = 12;
 
 /// The newest storage format that this release opens.
 pub const NEWEST_FORMAT: u32 = 17;
+
+/// The first storage format that may contain an [`Op::Add`]. A release of an earlier format cannot read one.
+pub const ADDITIONS_SINCE: u32 = 17;
 
 /// What a message about damaged data says after "this node must be replaced", which takes a quorum.
 pub const WITHOUT_QUORUM: &str = "if no quorum has the data, run `quorate recover` on another survivor, \
@@ -130,6 +135,27 @@ pub enum Op {
     /// Removes all keys from the first (inclusive) to the second (exclusive); none when they are
     /// the wrong way round.
     DeleteRange(Space, Vec<u8>, Vec<u8>),
+    /// Adds [`counters`] to those at a key, without a read. Only for [`Space::Views`], from [`ADDITIONS_SINCE`] on.
+    Add(Space, Vec<u8>, Bytes),
+}
+
+impl Op {
+    pub fn space(&self) -> Space {
+        let (Self::Put(space, ..)
+        | Self::Delete(space, ..)
+        | Self::DeleteRange(space, ..)
+        | Self::Add(space, ..)) = self;
+        *space
+    }
+
+    /// The bytes of its keys and its value.
+    fn length(&self) -> usize {
+        match self {
+            Self::Put(_, key, value) | Self::Add(_, key, value) => key.len() + value.len(),
+            Self::Delete(_, key) => key.len(),
+            Self::DeleteRange(_, from, to) => from.len() + to.len(),
+        }
+    }
 }
 
 /// Changes that take effect together or not at all.
@@ -153,6 +179,28 @@ impl Batch {
     /// Adds the removal of `from..to`.
     pub fn delete_range(&mut self, space: Space, from: impl Into<Vec<u8>>, to: impl Into<Vec<u8>>) {
         self.ops.push(Op::DeleteRange(space, from.into(), to.into()));
+    }
+
+    /// Replaces the additions by writes of their results, for a store of a format before [`ADDITIONS_SINCE`]. No other
+    /// change of the batch may concern their keys, and nobody else may write those meanwhile.
+    pub fn resolve_additions(&mut self, store: &dyn Read) -> Result<(), StoreError> {
+        let mut added = BTreeMap::<_, Vec<_>>::new();
+        for op in self.ops.extract_if(.., |op| matches!(op, Op::Add(..))) {
+            if let Op::Add(_, key, value) = op {
+                added.entry(key).or_default().push(value);
+            }
+        }
+        let (keys, increments): (Vec<_>, Vec<_>) = added.into_iter().unzip();
+        let stored = if keys.is_empty() { Vec::new() } else { store.get_all(Space::Views, &keys)? };
+        for ((key, increments), stored) in keys.into_iter().zip(increments).zip(stored) {
+            let sum = counters::add(stored.iter().chain(&increments).map(|value| &value[..]));
+            self.put(
+                Space::Views,
+                key,
+                sum.ok_or_else(|| StoreError::new("add counters", format!("a record {DAMAGED}")))?,
+            );
+        }
+        Ok(())
     }
 }
 

@@ -344,6 +344,10 @@ async fn a_reported_cost_is_charged_with_a_markup_that_tenants_do_not_see() {
     gateway.fails(commit, 4, "--cost").await;
     gateway.sees(&format!("{commit} --cost 1.6e-3"), &["charge: 0.0018 cost_usd"]).await;
     viewer.sees("cost report acme", &["acme/ada 0.0018"]).await;
+    for words in ["cost report acme", "cost report acme --by day --by resource"] {
+        assert_eq!(admin.json(words).await["reported_cost"], "0.0016");
+        assert!(!viewer.json(words).await.to_string().contains("\"0.0016\""));
+    }
     admin.sees("export", &["12.5%"]).await;
     for (user, sees) in [(&admin, true), (&viewer, false)] {
         let events = json!(user.events("events?scope=acme").await).to_string();

@@ -9,7 +9,7 @@
 //! | `runner` | folds events into all projections, and writes what they made of them |
 //! | `seed` | a projection that is rebuilt in memory, from the archive |
 //! | `views` | what a projection reads and writes |
-//! | `upkeep` | indexing, roll-ups and pruning in the background |
+//! | `upkeep` | roll-ups and pruning in the background |
 //! | `backlog` | what happened to accounts and is not yet in their own records |
 //! | `proofs` | the Merkle tree over the events |
 //! | `usage` | what was taken over time |
@@ -41,7 +41,7 @@ use bytes::Bytes;
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::Corrupt;
 use quorate_codec::event::stored::{Happened, Touched};
-use quorate_ledger::{LogTime, Revision};
+use quorate_ledger::{LogTime, Revision, State};
 use quorate_store::{Batch, Space, StateStore, StoreError};
 use views::{ViewBatch, Views};
 
@@ -132,28 +132,35 @@ pub trait Projection: Send {
         }
         Ok(horizon)
     }
+
+    /// What fills it in place of `clear`, when it has no records or they are behind the removed events.
+    fn migration(&self) -> Option<costs::migration::Migration> {
+        None
+    }
 }
 
 /// All projections.
 pub fn all() -> Vec<Box<dyn Projection>> {
-    all_keeping(usage::Retention::default(), &[])
+    all_keeping(usage::Retention::default(), costs::LabelSettings::default())
 }
 
-/// The last event that every projection in a store has folded.
-pub(crate) fn least_revision(store: &dyn quorate_store::Read) -> Result<Revision, ProjectionError> {
-    all().iter().try_fold(Revision::MAX, |least, projection| {
-        Ok(least.min(views::Views::new(store, projection.about()).revision()?.unwrap_or(0)))
+/// The last event that every projection in a store has folded. The source of a migration counts too, since the previous
+/// release would resume it.
+pub fn least_revision(store: &dyn quorate_store::Read) -> Result<Revision, ProjectionError> {
+    let source = Views::new(store, costs::migration::SOURCE).revision()?;
+    all().iter().try_fold(source.unwrap_or(Revision::MAX), |least, projection| {
+        Ok(least.min(Views::new(store, projection.about()).revision()?.unwrap_or(0)))
     })
 }
 
-pub fn all_keeping(retention: usage::Retention, drop_labels: &[String]) -> Vec<Box<dyn Projection>> {
+pub fn all_keeping(retention: usage::Retention, labels: costs::LabelSettings) -> Vec<Box<dyn Projection>> {
     vec![
         Box::<proofs::Proofs>::default(),
         Box::new(usage::Usage::keeping(retention)),
         Box::<history::History>::default(),
         Box::<holders::Holders>::default(),
         Box::<denials::Denials>::default(),
-        Box::new(costs::Costs::dropping(drop_labels)),
+        Box::new(costs::Costs::new(labels)),
     ]
 }
 
@@ -176,6 +183,9 @@ pub trait Journal: Send + Sync + 'static {
 
     /// How many scopes there are.
     fn scopes(&self) -> usize;
+
+    /// Shows the state, which may be ahead of `head`. The ledger waits meanwhile.
+    fn with_state(&self, read: &mut dyn FnMut(&State));
 
     /// Events up to here may be removed at any time.
     fn let_go(&self) -> Revision;

@@ -18,6 +18,7 @@ use quorate_ledger::value::version::Version;
 use quorate_ledger::{LogTime, Revision};
 use quorate_store::Batch;
 
+use super::costs::migration::Migration;
 use super::seed::Seed;
 use super::upkeep::{Horizon, Upkeep};
 use super::usage::Retention;
@@ -120,6 +121,8 @@ pub struct Runner {
     unwritten: Option<Batch>,
     /// Those to be made anew.
     asked: BTreeSet<&'static str>,
+    /// The migration of a projection in `asked`, with its batch that could not be written yet.
+    migration: Option<(Migration, Option<Batch>)>,
     /// Kept between consecutive steps of upkeep, until the next flush. A stale one only prunes less.
     horizon: Option<Horizon>,
 }
@@ -140,7 +143,16 @@ impl Runner {
         };
         let slots = projections.into_iter().map(slot).collect();
         let (to_write, unwritten, asked) = (Vec::new(), None, BTreeSet::new());
-        let mut runner = Self { journal, slots, generation: 0, to_write, unwritten, asked, horizon: None };
+        let mut runner = Self {
+            journal,
+            slots,
+            generation: 0,
+            to_write,
+            unwritten,
+            asked,
+            migration: None,
+            horizon: None,
+        };
         runner.load()?;
         Ok(runner)
     }
@@ -198,6 +210,10 @@ impl Runner {
             revision = seed.revision,
             "a projection was rebuilt from the archive"
         );
+        if self.migration.is_some() && slot.projection.migration().is_some() {
+            self.migration = None;
+            self.asked.remove(about.name);
+        }
         slot.is_catching_up = seed.revision < head;
         slot.load(&Views::new(&**self.journal.store(), about), seed.revision).map(|()| None)
     }
@@ -306,7 +322,7 @@ impl Runner {
 
     fn cancel_work(&mut self) {
         self.to_write.clear();
-        (self.unwritten, self.horizon) = (None, None);
+        (self.unwritten, self.migration, self.horizon) = (None, None, None);
         self.asked.clear();
     }
 
@@ -346,6 +362,12 @@ impl Runner {
         let about = slot.projection.about();
         let views = Views::new(&*store, about);
         let written = views.revision()?;
+        if written < Some(removed)
+            && let Some(migration) =
+                self.migration.take().or_else(|| Some((slot.projection.migration()?, None)))
+        {
+            return self.migrate(about, migration);
+        }
         // What it has is of events that are gone, or may be at any time, and it would not have it any more.
         if about.needs_all_events && let_go > 0 && written >= Some(removed) {
             tracing::warn!(name, let_go, "a projection is not made anew: events that it needs were removed");
@@ -380,6 +402,35 @@ impl Runner {
             Written::Gone => {}
         }
         Ok(true)
+    }
+
+    /// One step of a migration. False when that has to wait.
+    fn migrate(
+        &mut self,
+        about: About,
+        (mut migration, unwritten): (Migration, Option<Batch>),
+    ) -> Result<bool, ProjectionError> {
+        let journal = &*self.journal;
+        let slot = self.slots.iter_mut().find(|slot| slot.projection.about() == about);
+        let slot = slot.expect("it was there just now");
+        (slot.folded, slot.written, slot.is_catching_up) = (0, 0, true);
+        let Some(batch) = slot.guard(|_| unwritten.map_or_else(|| migration.step(journal), Ok))? else {
+            return Ok(true);
+        };
+        let unwritten = match journal.write(self.generation, batch)? {
+            Written::Done => None,
+            Written::Busy(batch) => Some(batch),
+            Written::Gone => return Ok(true),
+        };
+        let (views, is_written) = (Views::new(&**journal.store(), about), unwritten.is_none());
+        if is_written && let Some(reached) = views.revision()? {
+            slot.is_catching_up = reached < journal.head();
+            slot.load(&views, reached)?;
+        } else {
+            self.asked.insert(about.name);
+            self.migration = Some((migration, unwritten));
+        }
+        Ok(is_written)
     }
 
     /// Folds what comes after `from` into those that are there.

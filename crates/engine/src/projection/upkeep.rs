@@ -1,4 +1,4 @@
-//! Background work on written records: indexing, roll-ups and pruning. Each step is one bounded, atomic batch, so
+//! Background work on written records: roll-ups and pruning. Each step is one bounded, atomic batch, so
 //! readers and restarts see whole records.
 
 use quorate_codec::block;
@@ -11,7 +11,6 @@ use super::{Journal, ProjectionError};
 
 /// Older releases cannot read the results.
 pub const SINCE: Version = 14;
-const AGGREGATES_SINCE: Version = 15;
 
 /// Most records of one step.
 pub(super) const STEP: usize = if cfg!(test) { 3 } else { 1_024 };
@@ -21,13 +20,12 @@ pub(super) const STEP: usize = if cfg!(test) { 3 } else { 1_024 };
 pub struct Upkeep {
     pub(super) removed: Revision,
     pub(super) head: Revision,
-    pub(super) now: LogTime,
     /// A whole hour. Earlier sums are kept by the hour.
     pub(super) hours_before: LogTime,
     /// A whole day. Earlier sums are kept by the day.
     pub(super) days_before: LogTime,
     pub(super) prunes_tree: bool,
-    pub(super) aggregates_costs: bool,
+    pub(super) version: Version,
 }
 
 /// The last removed event, and the time of the next. Finding them reads a whole block.
@@ -63,11 +61,10 @@ impl Upkeep {
         Self {
             removed,
             head,
-            now,
             hours_before: before(minutes, Period::Hour),
             days_before: before(hours.max(minutes), Period::Day),
             prunes_tree,
-            aggregates_costs: version >= AGGREGATES_SINCE,
+            version,
         }
     }
 }

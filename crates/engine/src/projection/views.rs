@@ -6,7 +6,7 @@ use quorate_codec::fields::Writer;
 use quorate_codec::keys::FORMAT;
 use quorate_codec::{Corrupt, local};
 use quorate_ledger::Revision;
-use quorate_store::{Batch, Read, Space, StoreError};
+use quorate_store::{Batch, Op, Read, Space, StoreError};
 
 use super::{About, ProjectionError};
 
@@ -26,6 +26,11 @@ impl<'a> Views<'a> {
     /// Those of the projection with these properties.
     pub fn new(store: &'a dyn Read, about: About) -> Self {
         Self { store, about }
+    }
+
+    /// The records of another projection in the same store.
+    pub(super) fn of(&self, about: About) -> Self {
+        Self::new(self.store, about)
     }
 
     pub(super) fn key(&self, key: &[u8]) -> Vec<u8> {
@@ -116,6 +121,17 @@ impl<'a> ViewBatch<'a> {
     /// Adds changes of the projection with these properties to a batch.
     pub fn new(batch: &'a mut Batch, about: About) -> Self {
         Self { batch, about, record: Vec::new() }
+    }
+
+    /// Adds changes of another projection to the same batch.
+    pub(super) fn of(&mut self, about: About) -> ViewBatch<'_> {
+        ViewBatch::new(self.batch, about)
+    }
+
+    /// Adds to the counters of a record, whose key is given in two parts.
+    pub(super) fn add(&mut self, [start, rest]: [&[u8]; 2], counters: Bytes) {
+        let key = [&[self.about.number, 0], start, rest].concat();
+        self.batch.ops.push(Op::Add(self.about.space, key, counters));
     }
 
     /// Writes a record.

@@ -226,12 +226,15 @@ impl Replica {
 
     /// Writes what was made of events of a generation, as one. Does not wait: it gives the batch back
     /// when everything is being replaced.
-    pub fn write_views(&self, generation: u64, batch: Batch) -> Result<Written, StoreError> {
+    pub fn write_views(&self, generation: u64, mut batch: Batch) -> Result<Written, StoreError> {
         let Ok(writing) = self.writing.try_read() else {
             return Ok(Written::Busy(batch));
         };
         if self.generation() != generation {
             return Ok(Written::Gone);
+        }
+        if self.version() < quorate_store::ADDITIONS_SINCE {
+            batch.resolve_additions(&*self.store)?;
         }
         fatal(|| self.write(&writing, batch))?;
         Ok(Written::Done)

@@ -75,6 +75,20 @@ impl Sum {
         Some((digits, scale))
     }
 
+    /// Its digits and its number of decimals, with few trailing zeros.
+    pub fn to_scaled(self) -> (I256, u8) {
+        if self.is_zero() {
+            return (I256::ZERO, 0);
+        }
+        let (digits, scale) = self.digits().map_or((self.0, SCALE), |(digits, scale)| (digits.into(), scale));
+        (digits, u8::try_from(scale).unwrap_or(u8::MAX))
+    }
+
+    /// The reverse of [`Self::to_scaled`].
+    pub fn from_scaled(digits: I256, scale: u8) -> Self {
+        Self(digits.wrapping_mul(POWERS[(SCALE as usize).saturating_sub(scale.into())].into()))
+    }
+
     /// Reads digits with an optional sign and point.
     pub fn parse(text: &str) -> Option<Self> {
         let digits = text.strip_prefix('-').unwrap_or(text);

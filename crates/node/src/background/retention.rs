@@ -11,7 +11,6 @@ use quorate_codec::batch::Prepared;
 use quorate_codec::{block, keys};
 use quorate_engine::archive::DESTINATION;
 use quorate_engine::projection;
-use quorate_engine::projection::views::Views;
 use quorate_engine::replica::Written;
 use quorate_ledger::access::{Identity, SYSTEM};
 use quorate_ledger::command::Action;
@@ -230,10 +229,16 @@ impl Compactor {
         if Arc::strong_count(&self.context.tree_pins) > 1 {
             return Ok(());
         }
-        for projection in projection::all() {
-            if Views::new(&**store, projection.about()).revision()? < Some(horizon) {
-                return Ok(());
+        if projection::least_revision(&**store)? < horizon {
+            static WARNING: std::sync::Once = std::sync::Once::new();
+            if self.context.replica.version() < quorate_store::ADDITIONS_SINCE {
+                WARNING.call_once(|| {
+                    tracing::warn!(
+                        "old events stay on the disk for a rollback, until you run: quorate cluster upgrade"
+                    );
+                });
             }
+            return Ok(());
         }
         let mut batch = Batch::default();
         batch.delete_range(Space::Events, keys::block(0), end);

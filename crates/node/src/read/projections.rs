@@ -1,11 +1,11 @@
 //! Keeps the projections up to date, and lets reads wait for them.
 
-use std::ops::Range;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
 use bytes::Bytes;
 use quorate_base::long_work::aside_if;
+use quorate_engine::projection::costs::LabelSettings;
 use quorate_engine::projection::runner::{Next, Progress, Runner};
 use quorate_engine::projection::seed::Seed;
 use quorate_engine::projection::views::Views;
@@ -13,7 +13,7 @@ use quorate_engine::projection::{About, Journal, ProjectionError, Written};
 use quorate_engine::raft::Faults;
 use quorate_engine::replica::Replica;
 use quorate_engine::{projection, replica};
-use quorate_ledger::Revision;
+use quorate_ledger::{Revision, State};
 use quorate_store::{Batch, Read, StateStore, StoreError};
 use tokio::sync::{mpsc, oneshot, watch};
 use tokio::time::{Instant, sleep, sleep_until, timeout_at};
@@ -39,13 +39,6 @@ const BUSY: Duration = Duration::from_millis(1);
 /// The pause of upkeep when it has nothing to do.
 const UPKEEP: Duration = Duration::from_secs(2);
 
-/// While commands arrive, upkeep pauses so many times as long as its step took. Every node aggregates costs at the same
-/// quarter hour, and would otherwise take the processors from the commands.
-const UPKEEP_PAUSE_FACTOR: u32 = 5;
-
-/// Upkeep that has had work for so long stops pausing, or a backlog could grow without bound.
-const MAX_THROTTLED: Duration = Duration::from_secs(10 * 60);
-
 /// Where a node has its projections take their events from.
 pub fn journal(applied: &Arc<Replica>) -> Arc<dyn Journal> {
     Arc::new(Stored(Arc::clone(applied)))
@@ -64,6 +57,10 @@ impl Journal for Stored {
 
     fn scopes(&self) -> usize {
         self.0.progress().borrow().scopes
+    }
+
+    fn with_state(&self, read: &mut dyn FnMut(&State)) {
+        read(&self.0.read());
     }
 
     fn let_go(&self) -> Revision {
@@ -190,10 +187,10 @@ impl Worker {
 pub(crate) fn open(
     context: Arc<Context>,
     retention: projection::usage::Retention,
-    drop_labels: &[String],
+    labels: LabelSettings,
     prunes_tree: Option<bool>,
 ) -> Result<(Arc<Projections>, Worker), ProjectionError> {
-    let runner = Runner::open(journal(&context.replica), projection::all_keeping(retention, drop_labels))?;
+    let runner = Runner::open(journal(&context.replica), projection::all_keeping(retention, labels.clone()))?;
     let (progress, shown) = watch::channel(Report::of(&runner));
     let (wanted, asked) = watch::channel(0);
     let (rebuild, to_rebuild) = mpsc::channel(16);
@@ -204,7 +201,7 @@ pub(crate) fn open(
         context,
         progress: shown,
         wanted,
-        rebuilds: Rebuilds::new(rebuild, retention),
+        rebuilds: Rebuilds::new(rebuild, retention, labels),
     });
     Ok((
         projections,
@@ -225,30 +222,6 @@ pub(crate) fn open(
     ))
 }
 
-/// When the next step of upkeep may run.
-struct Throttle {
-    due: Instant,
-    /// Since when each step has had work.
-    busy_since: Option<Instant>,
-    /// The revision after the last step.
-    head: Revision,
-}
-
-impl Throttle {
-    fn record(&mut self, step: Range<Instant>, has_more: bool, head: Revision) {
-        self.busy_since = has_more.then(|| self.busy_since.unwrap_or(step.start));
-        let is_serving = std::mem::replace(&mut self.head, head) < head;
-        let pause = match self.busy_since {
-            None => UPKEEP,
-            Some(since) if is_serving && step.end - since < MAX_THROTTLED => {
-                ((step.end - step.start) * UPKEEP_PAUSE_FACTOR).clamp(BUSY, UPKEEP)
-            }
-            Some(_) => BUSY,
-        };
-        self.due = step.end + pause;
-    }
-}
-
 /// Lets more events come together, unless somebody begins to wait for them or upkeep is due.
 async fn gather(wanted: &mut watch::Receiver<Revision>, upkeep_due: Instant) {
     tokio::select! {
@@ -262,7 +235,7 @@ async fn gather(wanted: &mut watch::Receiver<Revision>, upkeep_due: Instant) {
 pub(crate) async fn run(mut worker: Worker) {
     // When what was folded last is to be written, if it is not written yet.
     let mut due: Option<Instant> = None;
-    let mut upkeep = Throttle { due: Instant::now() + UPKEEP, busy_since: None, head: 0 };
+    let (mut upkeep_due, mut has_more_upkeep) = (Instant::now() + UPKEEP, false);
     loop {
         while let Ok(rebuild) = worker.rebuild.try_recv() {
             worker.take(rebuild);
@@ -274,12 +247,12 @@ pub(crate) async fn run(mut worker: Worker) {
         let wanted = *worker.wanted.borrow_and_update();
         let is_due = due.is_some_and(|due| due <= Instant::now());
         let is_long = worker.runner.has_much_to_do() || !worker.seeds.is_empty();
-        let is_upkeep_due = upkeep.due <= Instant::now();
-        let stepped = aside_if(is_long || is_upkeep_due && upkeep.busy_since.is_some(), || {
+        let is_upkeep_due = upkeep_due <= Instant::now();
+        let stepped = aside_if(is_long || is_upkeep_due && has_more_upkeep, || {
             worker.write_seeds()?;
             if is_upkeep_due {
-                let (start, has_more) = (Instant::now(), worker.upkeep()?);
-                upkeep.record(start..Instant::now(), has_more, worker.events.borrow().revision);
+                has_more_upkeep = worker.upkeep()?;
+                upkeep_due = Instant::now() + if has_more_upkeep { BUSY } else { UPKEEP };
             }
             worker.runner.step(wanted, is_due)
         });
@@ -299,13 +272,13 @@ pub(crate) async fn run(mut worker: Worker) {
                 let gone = tokio::select! {
                     changed = worker.events.changed() => {
                         if *worker.wanted.borrow() <= worker.least_written() {
-                            gather(&mut worker.wanted, upkeep.due).await;
+                            gather(&mut worker.wanted, upkeep_due).await;
                         }
                         changed.is_err()
                     }
                     changed = worker.wanted.changed() => changed.is_err(),
                     rebuild = worker.rebuild.recv() => rebuild.map(|rebuild| worker.take(rebuild)).is_none(),
-                    () = sleep_until(due.map_or(upkeep.due, |due| due.min(upkeep.due))) => false,
+                    () = sleep_until(due.map_or(upkeep_due, |due| due.min(upkeep_due))) => false,
                 };
                 if gone {
                     return;
@@ -421,25 +394,5 @@ impl Projections {
 
     pub(super) fn has_failed(&self, name: &str) -> bool {
         self.progress.borrow().failed.contains(&name)
-    }
-}
-
-#[cfg(test)]
-mod tests {
-    use super::*;
-
-    #[test]
-    fn upkeep_pauses_only_beside_commands_and_not_for_ever() {
-        let (start, step) = (Instant::now(), Duration::from_millis(20));
-        let mut throttle = Throttle { due: start, busy_since: None, head: 0 };
-        let mut pause = |after: Duration, has_more, head| {
-            throttle.record(start + after..start + after + step, has_more, head);
-            throttle.due - (start + after + step)
-        };
-        assert_eq!(pause(Duration::ZERO, true, 1), step * UPKEEP_PAUSE_FACTOR);
-        assert_eq!(pause(step, true, 1), BUSY);
-        assert_eq!(pause(MAX_THROTTLED, true, 2), BUSY);
-        assert_eq!(pause(MAX_THROTTLED + step, false, 3), UPKEEP);
-        assert_eq!(pause(MAX_THROTTLED * 2, true, 4), step * UPKEEP_PAUSE_FACTOR);
     }
 }

@@ -7,6 +7,7 @@ use std::time::Duration;
 use quorate_base::long_work::offload;
 use quorate_base::panics::isolate;
 use quorate_engine::archive::ArchiveError;
+use quorate_engine::projection::costs::LabelSettings;
 use quorate_engine::projection::seed::Seed;
 use quorate_engine::projection::usage::Retention;
 use quorate_engine::projection::{self, About};
@@ -31,12 +32,13 @@ type FromArchive = BTreeMap<&'static str, Option<String>>;
 pub(super) struct Rebuilds {
     worker: mpsc::Sender<Rebuild>,
     retention: Retention,
+    labels: LabelSettings,
     from_archive: Mutex<FromArchive>,
 }
 
 impl Rebuilds {
-    pub(super) fn new(worker: mpsc::Sender<Rebuild>, retention: Retention) -> Self {
-        Self { worker, retention, from_archive: Mutex::default() }
+    pub(super) fn new(worker: mpsc::Sender<Rebuild>, retention: Retention, labels: LabelSettings) -> Self {
+        Self { worker, retention, labels, from_archive: Mutex::default() }
     }
 
     fn lock(&self) -> MutexGuard<'_, FromArchive> {
@@ -58,7 +60,7 @@ impl Rebuilds {
 
 impl Projections {
     pub(crate) async fn rebuild(self: &Arc<Self>, name: &str, prover: &Arc<Prover>) -> Result<(), Error> {
-        let all = projection::all_keeping(self.rebuilds.retention, &[]);
+        let all = projection::all_keeping(self.rebuilds.retention, self.rebuilds.labels.clone());
         let names = all.iter().map(|projection| projection.about().name).collect::<Vec<_>>().join(", ");
         let Some(projection) = all.into_iter().find(|projection| projection.about().name == name) else {
             return Err(Error::new(

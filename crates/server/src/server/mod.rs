@@ -229,7 +229,10 @@ async fn serve(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> 
                 config.usage.days_max_age_ms,
             ]),
             archive: config.archive.clone(),
-            drop_labels: config.costs.drop_labels.clone(),
+            cost_labels: quorate_engine::projection::costs::LabelSettings {
+                kept: config.costs.keep_labels.clone(),
+                dropped: config.costs.drop_labels.clone(),
+            },
             schedules_backups: config.backup.is_some(),
             prunes_tree: config.proofs.prune,
         },

@@ -71,7 +71,7 @@ impl Bench {
 }
 
 #[tokio::test]
-async fn a_report_sums_to_the_ledger_across_a_move_a_deletion_and_a_refund() {
+async fn a_report_sums_to_the_root_s_counter_across_a_move_a_deletion_and_a_refund() {
     let mut bench = Bench::priced().await;
     for path in ["acme/web", "acme/ml/moved", "acme/ml/gone"] {
         bench.add_scope(path).await;
@@ -98,7 +98,7 @@ async fn a_report_sums_to_the_ledger_across_a_move_a_deletion_and_a_refund() {
     let used = bench.budget("cost_usd", None).await.counters.expect("counters").used;
     assert_eq!(used, "11.5");
     for (by, rows) in [
-        ("scope", &["acme/web=9", "acme/ml=2", "acme=0.5"][..]),
+        ("scope", &["acme/ml=11", "acme=0.5"][..]),
         ("resource", &["api_calls=11", "cost_usd=0.5"]),
         ("consumer", &["ann=9", "bob=2.5"]),
         ("label:team", &["of-ann=10", "of-bob=2.5", "=-1"]),
@@ -106,7 +106,8 @@ async fn a_report_sums_to_the_ledger_across_a_move_a_deletion_and_a_refund() {
         assert_eq!(bench.rows("acme", by).await, rows);
         assert_eq!(bench.report("acme", by).await.expect("a report").total, used);
     }
-    assert_eq!(bench.rows("acme/ml", "").await, ["acme/ml=2"]);
+    assert_eq!(bench.rows("acme/ml", "").await, ["acme/ml/moved=9", "acme/ml/gone=2"]);
+    assert_eq!(bench.rows("acme/web/moved", "").await, ["acme/web/moved=9"]);
     assert_eq!(bench.report("acme/ml/gone", "").await.expect("a report").total, "0");
     assert_eq!(bench.report("acme", "label:").await.expect_err("no key").code(), Code::InvalidArgument);
     assert_eq!(bench.report("nobody", "").await.expect_err("unknown").code(), Code::NotFound);

@@ -56,8 +56,7 @@ impl Broken {
 
     fn check_write(&self, batch: &Batch) -> Result<(), StoreError> {
         for op in &batch.ops {
-            let (Op::Put(space, ..) | Op::Delete(space, ..) | Op::DeleteRange(space, ..)) = op;
-            match space {
+            match op.space() {
                 Space::Events => self.check(Step::WriteEvents)?,
                 Space::Rows | Space::Holds | Space::Closed | Space::Requests => {
                     self.check(Step::WriteRows)?;

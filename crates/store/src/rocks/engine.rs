@@ -85,11 +85,7 @@ const BYTES_PER_CHANGE: usize = 16;
 
 /// Room for the changes of a batch: one that grew would be copied again and again.
 pub(super) fn room_for(batch: &Batch) -> WriteBatch {
-    let bytes = batch.ops.iter().map(|op| match op {
-        Op::Put(_, key, value) => key.len() + value.len(),
-        Op::Delete(_, key) => key.len(),
-        Op::DeleteRange(_, from, to) => from.len() + to.len(),
-    });
+    let bytes = batch.ops.iter().map(Op::length);
     // Before the changes stand a sequence number and how many they are.
     WriteBatch::with_capacity_bytes(bytes.map(|bytes| bytes + BYTES_PER_CHANGE).sum::<usize>() + 12)
 }
@@ -339,6 +335,7 @@ impl Engine {
         for op in &batch.ops {
             match op {
                 Op::Put(space, key, value) => merged.put_cf(column(*space)?, key, value),
+                Op::Add(space, key, value) => merged.merge_cf(column(*space)?, key, value),
                 Op::Delete(space, key) => merged.delete_cf(column(*space)?, key),
                 // RocksDB fails the whole write over a range that is the wrong way round.
                 Op::DeleteRange(space, from, to) if from >= to => {

@@ -8,7 +8,7 @@ use rocksdb::{
 };
 
 use super::engine::Instance;
-use crate::{Space, StoreError};
+use crate::{Space, StoreError, counters};
 
 const MIB: usize = 1 << 20;
 
@@ -106,6 +106,11 @@ fn column(which: Instance, space: Space, cache: &Cache) -> Result<Options, Store
         settings.push("memtable_batch_lookup_optimization=true".to_owned());
     }
     let mut options = parsed(&settings.join(";"))?;
+    if space == Space::Views {
+        options.set_merge_operator_associative("quorate.counters", |_, stored, increments| {
+            counters::add(stored.into_iter().chain(increments))
+        });
+    }
     let compression = match (which, space) {
         // Large entries come compressed, and all are gone within minutes: to compress them here took 8 % of all CPU.
         (Instance::Log, _) => DBCompressionType::None,

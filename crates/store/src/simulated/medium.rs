@@ -55,8 +55,7 @@ impl Medium {
 
     pub(super) fn write(&mut self, batch: Batch) -> Result<(), StoreError> {
         for op in &batch.ops {
-            let (Op::Put(space, ..) | Op::Delete(space, ..) | Op::DeleteRange(space, ..)) = op;
-            table(self.writing, &self.visible, *space)?;
+            table(self.writing, &self.visible, op.space())?;
         }
         if !self.damaged.is_empty() {
             self.damaged.retain(|place| !writes(&batch, place));
@@ -176,12 +175,19 @@ impl Medium {
 /// Applies a batch whose spaces are known to be there.
 pub(crate) fn apply(tables: &mut Tables, batch: &Batch) {
     for op in &batch.ops {
-        let (Op::Put(space, ..) | Op::Delete(space, ..) | Op::DeleteRange(space, ..)) = op;
-        let table = tables.get_mut(space).expect("the spaces of a batch are checked when it is written");
+        let table =
+            tables.get_mut(&op.space()).expect("the spaces of a batch are checked when it is written");
         let table = Arc::make_mut(table);
         match op {
             Op::Put(_, key, value) => {
                 table.insert(key.clone(), value.clone());
+            }
+            Op::Add(_, key, increment) => {
+                let value = table.entry(key.clone()).or_default();
+                // A malformed value stays, for its reader to report.
+                if let Some(sum) = crate::counters::add([&value[..], increment]) {
+                    *value = sum.into();
+                }
             }
             Op::Delete(_, key) => {
                 table.remove(key);
@@ -213,12 +219,7 @@ pub(crate) fn table(action: &'static str, tables: &Tables, space: Space) -> Resu
 
 /// What a batch takes on the disk.
 fn length(batch: &Batch) -> u64 {
-    let lengths = batch.ops.iter().map(|op| match op {
-        Op::Put(_, key, value) => key.len() + value.len(),
-        Op::Delete(_, key) => key.len(),
-        Op::DeleteRange(_, from, to) => from.len() + to.len(),
-    });
-    1 + lengths.sum::<usize>() as u64
+    1 + batch.ops.iter().map(Op::length).sum::<usize>() as u64
 }
 
 /// Whether a batch writes a value or removes it.
@@ -226,5 +227,6 @@ fn writes(batch: &Batch, (space, key): &(Space, Vec<u8>)) -> bool {
     batch.ops.iter().any(|op| match op {
         Op::Put(other, written, _) | Op::Delete(other, written) => other == space && written == key,
         Op::DeleteRange(other, from, to) => other == space && (from..to).contains(&key),
+        Op::Add(..) => false,
     })
 }

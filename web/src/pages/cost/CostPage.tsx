@@ -4,7 +4,7 @@ import type { CostProjection, CostRow } from "../../api/types";
 import { param, setParams } from "../../app/router";
 import { Columns } from "../../components/Columns";
 import { Field, Filter, type Option, ScopeFilter, Select } from "../../components/Fields";
-import { Money } from "../../components/Figure";
+import { Figure, Money } from "../../components/Figure";
 import { Card, PageHeader, Stat, Table } from "../../components/Layout";
 import { Path } from "../../components/Links";
 import { sameViewOf, useRoots } from "../../components/Roots";
@@ -17,6 +17,7 @@ import { sortOf } from "../../lib/sort";
 import { exportStep, saveReport } from "./export";
 import { Prices } from "./Prices";
 import { chosenRange, nameOf, periodsOf, type Range, range, rangeOptions, stepOf } from "./range";
+import { hasReportedCost, labelParams, resourcesOf } from "./usage";
 
 const GROUPS = ["scope", "resource", "consumer", "label"].map((name): Option => [name, words(name)]);
 const MAX_ROWS = 200;
@@ -24,6 +25,7 @@ const MAX_ROWS = 200;
 export function CostPage() {
   const { scope, ...roots } = useRoots();
   const [by, label] = [param("by") || "scope", param("label").trim()];
+  const labels = labelParams(param("labels"));
   const date = (name: string, title: string) => (
     <Field type="date" label={title} value={param(name)} onChange={(value) => setParams({ [name]: value })} />
   );
@@ -36,6 +38,7 @@ export function CostPage() {
         <ScopeFilter permission="view" everywhere={roots.first} />
         <Select label="Group by" value={by} onChange={(value) => setParams({ by: value })} options={GROUPS} />
         {by === "label" && <Filter name="label" label="Label key" placeholder="such as model" />}
+        <Filter name="labels" label="Only labels" placeholder="such as model=large" />
         <Select label="Time" value={chosenRange()} onChange={(time) => setParams({ time })} options={rangeOptions()} />
         {chosenRange() === "custom" && (
           <>
@@ -45,8 +48,10 @@ export function CostPage() {
         )}
         <Filter name="tz" label="Time zone" placeholder="UTC" />
       </div>
-      {scope ? (
-        <Report scope={scope} group={by !== "label" ? by : label ? `label:${label}` : "scope"} span={range()} />
+      {!labels ? (
+        <Empty>Write each label as key=value, with commas between them.</Empty>
+      ) : scope ? (
+        <Report scope={scope} group={by !== "label" ? by : label ? `label:${label}` : "scope"} span={{ ...range(), ...labels }} />
       ) : (
         <Loaded query={roots.query}>{() => <Empty>There is no scope yet.</Empty>}</Loaded>
       )}
@@ -55,18 +60,31 @@ export function CostPage() {
   );
 }
 
+type UsageColumn = { title: string; figure: (row: CostRow) => string | undefined; isMoney?: boolean };
+
+function usageColumns(rows: CostRow[], isByResource: boolean): UsageColumn[] {
+  const quantities: UsageColumn[] = isByResource
+    ? [{ title: "Quantity", figure: (row) => Object.values(row.quantities)[0] }]
+    : resourcesOf(rows).map((resource) => ({ title: resource, figure: (row) => row.quantities[resource] ?? "0" }));
+  const reported: UsageColumn = { title: "Reported cost", figure: (row) => row.reported_cost ?? "0", isMoney: true };
+  return [...(hasReportedCost(rows) ? [reported] : []), { title: "Calls", figure: (row) => String(row.calls) }, ...quantities];
+}
+
 function Report({ scope, group, span }: { scope: string; group: string; span: Range }) {
   const report = useQuery([scope, group, span], (signal) => cost(scope, { ...span, by: group }, signal));
+  const all = report.data?.rows ?? [];
+  const usage = usageColumns(all, group === "resource");
   const sort = sortOf<CostRow>({
     [words(group)]: (row) => row.group,
     Cost: ({ cost }) => Number(cost),
+    ...Object.fromEntries(usage.map(({ title, figure }) => [title, (row: CostRow) => Number(figure(row))])),
   });
   const download = () => {
     saveReport(scope, group, span).catch((error: unknown) => toast(ApiError.from(error).message));
   };
   return (
     <Loaded query={report}>
-      {({ rows, total, omitted_cost, period }) => (
+      {({ rows, total, omitted_cost, period, labels_expired_until }) => (
         <>
           {period && <Projection period={period} />}
           {rows.length > 0 && <OverTime scope={scope} span={span} />}
@@ -89,16 +107,21 @@ function Report({ scope, group, span }: { scope: string; group: string; span: Ra
             }
           >
             {rows.length === 0 ? (
-              <Empty>Nothing was charged in this time.</Empty>
+              <Empty>Nothing was used in this time.</Empty>
             ) : (
-              <Table sort={sort} columns={[words(group), ">Cost", "Share"]}>
+              <Table sort={sort} columns={[words(group), ">Cost", ...usage.map(({ title }) => `>${title}`), "Share"]}>
                 {sort.apply(rows.slice(0, MAX_ROWS)).map((row) => (
-                  <Row key={row.group} row={row} total={total} isLink={group === "scope" && row.group !== scope} />
+                  <Row key={row.group} row={row} usage={usage} total={total} isLink={group === "scope" && row.group !== scope} />
                 ))}
               </Table>
             )}
             {(rows.length > MAX_ROWS || omitted_cost) && (
               <Empty>These are the {MAX_ROWS} largest. The total counts all.</Empty>
+            )}
+            {labels_expired_until && (
+              <Empty>
+                A label of this report is kept only from {dateTime(labels_expired_until)} on. Earlier use counts as if it lacked the label.
+              </Empty>
             )}
           </Card>
         </>
@@ -107,7 +130,7 @@ function Report({ scope, group, span }: { scope: string; group: string; span: Ra
   );
 }
 
-function Row({ row, total, isLink }: { row: CostRow; total: string; isLink: boolean }) {
+function Row({ row, usage, total, isLink }: { row: CostRow; usage: UsageColumn[]; total: string; isLink: boolean }) {
   return (
     <tr>
       <td class="name">
@@ -122,6 +145,11 @@ function Row({ row, total, isLink }: { row: CostRow; total: string; isLink: bool
       <td class="number">
         <Money value={row.cost} />
       </td>
+      {usage.map(({ title, figure, isMoney }) => (
+        <td key={title} class="number">
+          {isMoney ? <Money value={figure(row)} /> : <Figure value={figure(row)} unit={undefined} />}
+        </td>
+      ))}
       <td class="half">
         <span class="bar info" aria-hidden="true">
           <span class="used" style={{ width: `${Math.max(Number(row.cost) / Number(total) || 0, 0) * 100}%` }} />

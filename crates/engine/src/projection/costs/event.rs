@@ -2,6 +2,7 @@
 
 use prost::Message;
 use quorate_ledger::LogTime;
+use quorate_proto::storage::v1::CostHold;
 use quorate_proto::v1;
 
 use super::Labels;
@@ -64,6 +65,8 @@ pub(super) struct Itemization {
     spent_at_ms: u64,
     #[prost(message, tag = "7")]
     pub refund: Option<v1::RefundReceipt>,
+    #[prost(message, required, tag = "8")]
+    pub reported: v1::ReportedCost,
 }
 
 impl CostEvent {
@@ -71,9 +74,23 @@ impl CostEvent {
         let Itemization { items, payments, refund, .. } = &self.itemization;
         !(self.cost.charges.is_empty() && items.is_empty() && payments.is_empty() && refund.is_none())
     }
-    pub(super) fn labels(&self) -> &Labels {
-        let of_spend = self.consumed.as_ref().or(self.refunded.as_ref()).map(|it| &it.labels);
-        self.reserved.as_ref().map(|it| &it.labels).or(of_spend).unwrap_or(&self.cost.labels)
+
+    /// Whether a capacity charges a budget other than `cost_usd` in this event.
+    pub(super) fn accrues(&self, budget: u32) -> bool {
+        self.cost.charges.iter().any(|charge| charge.budget_id == budget)
+    }
+
+    /// Its own labels, or else those of its hold.
+    pub(super) fn labels<'a>(&'a self, hold: Option<&'a CostHold>) -> &'a Labels {
+        let spend = self.consumed.as_ref().or(self.refunded.as_ref());
+        let own = spend.map_or(&self.cost.labels, |spend| &spend.labels);
+        hold.filter(|_| own.is_empty()).map_or(own, |hold| &hold.labels)
+    }
+
+    /// Its own reported cost, or else that of its hold, which a commit without actual use pays.
+    pub(super) fn reported_cost<'a>(&'a self, hold: Option<&'a CostHold>) -> &'a str {
+        let own = &self.itemization.reported.base;
+        hold.filter(|_| own.is_empty()).map_or(own, |hold| &hold.reported_cost)
     }
 
     /// The time at which reports date its cost.

@@ -1,19 +1,68 @@
-//! The additive part of a sum, and its stored forms.
+//! The value of a stored sum: a row of counters for each article.
 
 use std::ops::{AddAssign, Neg};
 
 use quorate_codec::Corrupt;
-use quorate_codec::fields::Writer;
+use quorate_codec::fields::{Fields, Writer};
+use quorate_ledger::ResourceId;
 use quorate_ledger::value::Sum;
-use quorate_proto::storage::v1::CostSum;
+use quorate_store::counters::{self, Number};
+use rust_decimal::Decimal;
 
 use super::WHAT;
+
+/// What a line of a sum is about.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub enum Article {
+    /// `cost_usd` that was spent directly, or as a reported cost.
+    Direct,
+    /// Another budget or a priced capacity, with its unit price in `cost_usd` if it had one.
+    Resource(ResourceId, Option<Decimal>),
+    /// Debt that a credit paid.
+    Debt,
+    /// Has only `calls`, and counts a call once however many resources it spent.
+    AllCalls,
+}
+
+impl Article {
+    fn write(self, name: &mut Writer<'_>) {
+        match self {
+            Self::Direct => name.varint(0),
+            Self::Debt => name.varint(1),
+            Self::AllCalls => name.varint(2),
+            Self::Resource(resource, price) => {
+                name.varint(3 + u64::from(resource.0));
+                if let Some(price) = price {
+                    name.compact(price);
+                }
+            }
+        }
+    }
+
+    fn read(name: &[u8]) -> Result<Self, Corrupt> {
+        let mut fields = Fields::new(WHAT, name);
+        Ok(match fields.varint()? {
+            0 => Self::Direct,
+            1 => Self::Debt,
+            2 => Self::AllCalls,
+            number => {
+                let resource = u32::try_from(number - 3).map_err(|error| Corrupt::new(WHAT, error))?;
+                let price = if fields.rest().is_empty() { None } else { Some(fields.compact()?) };
+                Self::Resource(ResourceId(resource), price)
+            }
+        })
+    }
+}
 
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq)]
 pub struct Figures {
     pub cost: Sum,
+    /// Units of a budget, or unit-hours of a capacity.
     pub quantity: Sum,
+    pub calls: Sum,
     pub credits_paid: Sum,
+    /// The cost that callers reported, before the markup.
+    pub reported_cost: Sum,
 }
 
 impl Figures {
@@ -21,44 +70,13 @@ impl Figures {
         *self == Self::default()
     }
 
-    fn parse(cost: &str, quantity: &str, credits_paid: &str) -> Result<Self, Corrupt> {
-        let number = |text: &str| Sum::parse(text).ok_or_else(|| Corrupt::new(WHAT, "a sum is no number"));
-        let or_zero = |text: &str| if text.is_empty() { Ok(Sum::default()) } else { number(text) };
-        Ok(Self { cost: number(cost)?, quantity: or_zero(quantity)?, credits_paid: or_zero(credits_paid)? })
+    /// In the order in which they are stored.
+    fn columns(self) -> [Sum; counters::COLUMNS] {
+        [self.cost, self.quantity, self.calls, self.credits_paid, self.reported_cost]
     }
 
-    /// As the fields of a `CostSum`.
-    pub(super) fn write(&self, sum: &mut Writer<'_>) {
-        sum.sum(5, self.cost);
-        sum.nonzero_sum(7, self.quantity);
-        sum.nonzero_sum(8, self.credits_paid);
-    }
-
-    /// Leaves the scope and the tags of the sum.
-    pub(super) fn take(sum: &mut CostSum) -> Result<Self, Corrupt> {
-        let [cost, quantity, paid] =
-            [&mut sum.cost, &mut sum.quantity, &mut sum.credits_paid].map(std::mem::take);
-        Self::parse(&cost, &quantity, &paid)
-    }
-
-    /// As a value of the index.
-    pub(super) fn encode(&self) -> String {
-        let mut text = String::with_capacity(32);
-        self.cost.with_text(|cost| text.push_str(cost));
-        for sum in [self.quantity, self.credits_paid] {
-            text.push(' ');
-            if !sum.is_zero() {
-                sum.with_text(|sum| text.push_str(sum));
-            }
-        }
-        text.truncate(text.trim_end().len());
-        text
-    }
-
-    pub(super) fn decode(value: &[u8]) -> Result<Self, Corrupt> {
-        let mut texts = str::from_utf8(value).map_err(|error| Corrupt::new(WHAT, error))?.splitn(3, ' ');
-        let mut next = || texts.next().unwrap_or_default();
-        Self::parse(next(), next(), next())
+    fn of_columns([cost, quantity, calls, credits_paid, reported_cost]: [Sum; counters::COLUMNS]) -> Self {
+        Self { cost, quantity, calls, credits_paid, reported_cost }
     }
 }
 
@@ -66,7 +84,9 @@ impl AddAssign for Figures {
     fn add_assign(&mut self, other: Self) {
         self.cost += other.cost;
         self.quantity += other.quantity;
+        self.calls += other.calls;
         self.credits_paid += other.credits_paid;
+        self.reported_cost += other.reported_cost;
     }
 }
 
@@ -74,6 +94,28 @@ impl Neg for Figures {
     type Output = Self;
 
     fn neg(self) -> Self {
-        Self { cost: -self.cost, quantity: -self.quantity, credits_paid: -self.credits_paid }
+        Self::of_columns(self.columns().map(Neg::neg))
     }
+}
+
+pub(super) fn encode(lines: impl Iterator<Item = (Article, Figures)>) -> Vec<u8> {
+    let (mut value, mut name) = (Vec::with_capacity(96), Vec::with_capacity(24));
+    for (article, figures) in lines {
+        name.clear();
+        article.write(&mut Writer(&mut name));
+        let numbers = figures.columns().map(Sum::to_scaled).map(|(digits, scale)| Number { digits, scale });
+        counters::write_row(&mut value, &name, &numbers);
+    }
+    value
+}
+
+pub(super) fn decode(mut value: &[u8]) -> Result<Vec<(Article, Figures)>, Corrupt> {
+    let mut lines = Vec::new();
+    while !value.is_empty() {
+        let (name, numbers) =
+            counters::read_row(&mut value).ok_or_else(|| Corrupt::new(WHAT, "a sum is malformed"))?;
+        let sums = numbers.map(|number| Sum::from_scaled(number.digits, number.scale));
+        lines.push((Article::read(name)?, Figures::of_columns(sums)));
+    }
+    Ok(lines)
 }

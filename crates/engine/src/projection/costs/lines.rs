@@ -1,145 +1,219 @@
-//! Divides the cost and the credit payments of one event by scope, resource and unit price.
+//! Divides the use, the cost and the credit payments of one event by scope and article.
 
 use std::collections::BTreeMap;
 
 use quorate_codec::Corrupt;
 use quorate_codec::event::stored::Touched;
+use quorate_ledger::value::Sum;
+use quorate_ledger::{LogTime, ResourceId, Revision, ScopeId};
 use quorate_proto::v1;
 use rust_decimal::Decimal;
 
+use super::budgets::Budgets;
 use super::event::CostEvent;
-use super::{Figures, Labels, WHAT, parent};
+use super::placements::Lineage;
+use super::{Article, Figures, Labels, WHAT, ancestors, parent};
 
 /// The share of a payment has so many decimals, or those of its cost.
 const SHARE_DECIMALS: u32 = 9;
 
-/// The object of a cost or a payment.
-#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
-pub(super) enum Article {
-    /// `cost_usd` itself.
-    Direct,
-    /// A resource, with its unit price if the event has one.
-    Priced(u32, Option<Decimal>),
-    Debt,
+/// By the path of a scope, and by article.
+pub(super) type Lines<'a> = BTreeMap<(&'a str, Article), Figures>;
+
+/// The charge that a part of a refund takes back.
+#[derive(Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub(super) struct Refunded<'a> {
+    pub revision: Revision,
+    pub date: LogTime,
+    pub pricing_labels: &'a Labels,
 }
 
-type Lines<'a> = BTreeMap<(&'a str, Article), Figures>;
-
-fn amount(text: &str) -> Result<Decimal, Corrupt> {
+pub(super) fn amount(text: &str) -> Result<Decimal, Corrupt> {
     if text.is_empty() { "0" } else { text }
         .parse()
         .map_err(|error: rust_decimal::Error| Corrupt::new(WHAT, error))
 }
 
-/// An account of `cost_usd` that an event touched.
-pub(super) struct Account<'a> {
-    scope_id: u32,
-    resource_id: u32,
-    scope: &'a str,
-    pub used_change: Decimal,
+/// Free use counts like use without a price.
+pub(super) fn priced(resource: u32, unit_price: &str) -> Result<Article, Corrupt> {
+    let price = Some(amount(unit_price)?.normalize()).filter(|price| !price.is_zero());
+    Ok(Article::Resource(ResourceId(resource), price))
 }
 
-impl<'a> Account<'a> {
-    pub(super) fn of(touched: &Touched<'a>) -> Result<Self, Corrupt> {
-        let scope = str::from_utf8(touched.path).map_err(|error| Corrupt::new(WHAT, error))?;
-        Ok(Self {
-            scope_id: touched.scope,
-            resource_id: touched.resource,
-            scope,
-            used_change: touched.used_change,
-        })
+struct Account<'a> {
+    scope: u32,
+    resource: u32,
+    path: &'a str,
+    used_change: Decimal,
+}
+
+/// The accounts of budgets that an event touched.
+pub(super) struct Accounts<'a> {
+    all: Vec<Account<'a>>,
+    budgets: &'a Budgets,
+}
+
+impl<'a> Accounts<'a> {
+    pub(super) fn of(touched: &[Touched<'a>], budgets: &'a Budgets) -> Result<Self, Corrupt> {
+        let mut all = Vec::with_capacity(touched.len());
+        for &Touched { scope, resource, path, used_change, .. } in touched {
+            if budgets.contains(resource) {
+                let path = str::from_utf8(path).map_err(|error| Corrupt::new(WHAT, error))?;
+                all.push(Account { scope, resource, path, used_change });
+            }
+        }
+        Ok(Self { all, budgets })
     }
-}
 
-/// The date and the pricing labels of refunded charges; `None` for the rest of an event.
-type Origin<'a> = Option<(u64, &'a Labels)>;
+    pub(super) fn id_of(&self, path: &str) -> Option<ScopeId> {
+        self.all.iter().find(|account| account.path == path).map(|account| ScopeId(account.scope))
+    }
 
-/// Other events than spends change counters too, but can only pay debt.
-pub(super) fn of<'a>(
-    event: &'a CostEvent,
-    accounts: &[Account<'a>],
-    is_spend: bool,
-) -> Result<BTreeMap<Origin<'a>, Lines<'a>>, Corrupt> {
-    let mut all = BTreeMap::from([(None, if is_spend { own_costs(event, accounts)? } else { Lines::new() })]);
-    let mut payments = BTreeMap::<_, Decimal>::new();
-    let account = |scope| accounts.iter().find(|touched| touched.scope_id == scope);
-    for payment in &event.itemization.payments {
-        if let Some(quota) = account(payment.scope_id).filter(|it| it.resource_id == payment.resource_id) {
-            payments.insert((None, quota.scope), amount(&payment.amount)?);
+    /// `None` if the event did not touch the ancestors, as when a new credit pays debt.
+    pub(super) fn lineage(&self, path: &str) -> Option<Lineage> {
+        ancestors(path).map(|path| self.id_of(path)).collect()
+    }
+
+    fn path_of(&self, scope: u32) -> Option<&'a str> {
+        self.all.iter().find(|account| account.scope == scope).map(|account| account.path)
+    }
+
+    /// The path of a scope, if a budget is `cost_usd`.
+    fn path_if_cost(&self, scope: u32, budget: u32) -> Option<&'a str> {
+        self.path_of(scope).filter(|_| self.budgets.is_cost(budget))
+    }
+
+    /// The lines of a spend or a refund, dated like its event. The use of a scope itself is its change, less that of its
+    /// children. Charges and line items only move parts of that to other articles, so the lines add up to the counters.
+    pub(super) fn spent(&self, event: &CostEvent, reported_cost: &str) -> Result<Lines<'a>, Corrupt> {
+        let mut own = BTreeMap::<(&str, u32), Sum>::new();
+        for account in self.all.iter().filter(|account| !account.used_change.is_zero()) {
+            let change = Sum::from(account.used_change);
+            *own.entry((account.path, account.resource)).or_default() += change;
+            if let Some(parent) = parent(account.path) {
+                *own.entry((parent, account.resource)).or_default() -= change;
+            }
+        }
+        let mut lines = Lines::new();
+        for ((path, resource), change) in own.into_iter().filter(|(_, change)| !change.is_zero()) {
+            if self.budgets.is_cost(resource) {
+                lines.entry((path, Article::Direct)).or_default().cost = change;
+            } else {
+                lines.entry((path, Article::Resource(ResourceId(resource), None))).or_default().quantity =
+                    change;
+            }
+        }
+        self.itemize(event, &mut lines)?;
+        self.count_calls(event, &mut lines);
+        if let Some((_, figures)) = lines
+            .iter_mut()
+            .find(|((_, article), figures)| *article == Article::Direct && !figures.calls.is_zero())
+        {
+            figures.reported_cost = amount(reported_cost)?.into();
+        }
+        Ok(lines)
+    }
+
+    fn itemize(&self, event: &CostEvent, lines: &mut Lines<'a>) -> Result<(), Corrupt> {
+        let unpriced = |resource| Article::Resource(ResourceId(resource), None);
+        for charge in &event.cost.charges {
+            if let Some(path) = self.path_if_cost(charge.scope_id, charge.budget_id) {
+                let cost = Sum::from(amount(&charge.amount)?);
+                lines.entry((path, Article::Direct)).or_default().cost -= cost;
+                lines.entry((path, unpriced(charge.priced_id))).or_default().cost += cost;
+            }
+        }
+        for item in &event.itemization.items {
+            if let Some(path) = self.path_if_cost(item.scope_id, item.budget_id) {
+                let (cost, mut quantity) = (amount(&item.cost)?.into(), Sum::from(amount(&item.quantity)?));
+                let rest = lines.entry((path, unpriced(item.priced_id))).or_default();
+                rest.cost -= cost;
+                // No counter has the unit-hours of a capacity.
+                if self.budgets.contains(item.priced_id) {
+                    // An accrual derives the item's quantity from its cost, which is rounded apart from the counter.
+                    if quantity > Sum::ZERO && (quantity > rest.quantity || event.accrues(item.priced_id)) {
+                        quantity = rest.quantity;
+                    }
+                    rest.quantity -= quantity;
+                }
+                *lines.entry((path, priced(item.priced_id, &item.unit_price)?)).or_default() +=
+                    Figures { cost, quantity, ..Figures::default() };
+            }
+        }
+        Ok(())
+    }
+
+    /// What a capacity accrues is no call.
+    fn count_calls(&self, event: &CostEvent, lines: &mut Lines<'a>) {
+        let (one, mut callers) = (Sum::from(Decimal::ONE), Vec::new());
+        for ((path, article), figures) in lines.iter_mut() {
+            let is_call = match *article {
+                Article::Resource(ResourceId(resource), _) => {
+                    figures.quantity > Sum::ZERO
+                        && self.budgets.contains(resource)
+                        && !event.accrues(resource)
+                }
+                _ => figures.cost > Sum::ZERO,
+            };
+            if is_call {
+                figures.calls = one;
+                callers.push(*path);
+            }
+        }
+        for path in callers {
+            lines.entry((path, Article::AllCalls)).or_default().calls = one;
         }
     }
-    let refund = event.itemization.refund.as_ref();
-    for part in refund.iter().flat_map(|refund| &refund.lines).filter(|part| !part.cost.is_empty()) {
-        let (Some(own), origin) = (account(part.scope_id), Some((part.spent_at_ms, &part.labels))) else {
-            continue;
-        };
-        let priced = Article::Priced(part.resource_id, Some(amount(&part.unit_price)?.normalize()));
-        let stated = if part.quantity.is_empty() { Article::Direct } else { priced };
-        let is_named = refund.is_some_and(|refund| refund.charge_id > 0) && !part.unit_price.is_empty();
-        let figures = Figures {
-            cost: amount(&part.cost)?.into(),
-            quantity: amount(&part.quantity)?.into(),
-            ..Figures::default()
-        };
-        *all.entry(None).or_default().entry((own.scope, stated)).or_default() += figures;
-        *all.entry(origin)
-            .or_default()
-            .entry((own.scope, if is_named { priced } else { stated }))
-            .or_default() += -figures;
-        for (posting, quota) in
-            part.postings.iter().filter(|it| it.of_cost).filter_map(|it| Some((it, account(it.scope_id)?)))
-        {
-            for refill in posting.payments.iter().filter(|it| it.payer() == v1::Payer::Credit) {
-                for (origin, change) in [(None, amount(&refill.amount)?), (origin, -amount(&refill.amount)?)]
-                {
-                    let sum = payments.entry((origin, quota.scope)).or_default();
-                    *sum = sum.saturating_add(change);
+
+    /// Moves the parts of a refund to the charges that they take back, and adds the payments of credits.
+    pub(super) fn settle(
+        &self,
+        event: &'a CostEvent,
+        spent: Lines<'a>,
+    ) -> Result<BTreeMap<Option<Refunded<'a>>, Lines<'a>>, Corrupt> {
+        let mut all = BTreeMap::from([(None, spent)]);
+        let mut payments = BTreeMap::<_, Decimal>::new();
+        for payment in &event.itemization.payments {
+            if let Some(quota) = self.path_if_cost(payment.scope_id, payment.resource_id) {
+                payments.insert((None, quota), amount(&payment.amount)?);
+            }
+        }
+        let refund = event.itemization.refund.as_ref();
+        for part in refund.iter().flat_map(|refund| &refund.lines) {
+            let Some(path) = self.path_of(part.scope_id) else { continue };
+            let charge = Some(Refunded {
+                revision: part.revision,
+                date: part.spent_at_ms,
+                pricing_labels: &part.labels,
+            });
+            let priced = priced(part.resource_id, &part.unit_price)?;
+            let stated = if part.quantity.is_empty() { Article::Direct } else { priced };
+            let is_named = refund.is_some_and(|refund| refund.charge_id > 0) && !part.unit_price.is_empty();
+            let (cost, quantity) = (amount(&part.cost)?.into(), amount(&part.quantity)?.into());
+            let figures = Figures { cost, quantity, ..Figures::default() };
+            *all.entry(None).or_default().entry((path, stated)).or_default() += figures;
+            *all.entry(charge)
+                .or_default()
+                .entry((path, if is_named { priced } else { stated }))
+                .or_default() += -figures;
+            for posting in part.postings.iter().filter(|posting| posting.of_cost) {
+                let Some(quota) = self.path_of(posting.scope_id) else { continue };
+                for refill in posting.payments.iter().filter(|payment| payment.payer() == v1::Payer::Credit) {
+                    let refill = amount(&refill.amount)?;
+                    for (origin, change) in [(None, refill), (charge, -refill)] {
+                        let sum = payments.entry((origin, quota)).or_default();
+                        *sum = sum.saturating_add(change);
+                    }
                 }
             }
         }
+        for ((charge, quota), payment) in payments {
+            // A refunded scope may have left the quota whose credit paid.
+            let is_below = |path: &str| charge.is_some() || ancestors(path).any(|above| above == quota);
+            spread(all.entry(charge).or_default(), quota, is_below, payment);
+        }
+        Ok(all)
     }
-    for ((origin, quota), payment) in payments {
-        // A refunded scope may have left the quota whose credit paid.
-        let is_below = |scope: &str| {
-            origin.is_some()
-                || scope.strip_prefix(quota).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
-        };
-        spread(all.entry(origin).or_default(), quota, is_below, payment);
-    }
-    all.values_mut().for_each(|lines| lines.retain(|_, figures| !figures.is_zero()));
-    Ok(all)
-}
-
-/// The spend of each scope itself is its change, less that of its children. Charges and line items only move parts of it
-/// to other articles, so the lines always add up to the counters.
-fn own_costs<'a>(event: &CostEvent, accounts: &[Account<'a>]) -> Result<Lines<'a>, Corrupt> {
-    let mut lines = Lines::new();
-    let mut shift = |from: Option<_>, to, cost: Decimal, quantity: Decimal| {
-        if let Some(from) = from {
-            lines.entry(from).or_default().cost += -cost;
-        }
-        let figures = lines.entry(to).or_default();
-        figures.cost += cost;
-        figures.quantity += quantity;
-    };
-    for touched in accounts {
-        let (scope, place) = (touched.scope, (touched.scope_id, touched.resource_id));
-        let (direct, priced) = ((scope, Article::Direct), |id, price| (scope, Article::Priced(id, price)));
-        if !touched.used_change.is_zero() {
-            let above = parent(scope).map(|parent| (parent, Article::Direct));
-            shift(above, direct, touched.used_change, Decimal::ZERO);
-        }
-        let charges = event.cost.charges.iter();
-        for charge in charges.filter(|charge| (charge.scope_id, charge.budget_id) == place) {
-            shift(Some(direct), priced(charge.priced_id, None), amount(&charge.amount)?, Decimal::ZERO);
-        }
-        let items = event.itemization.items.iter();
-        for item in items.filter(|item| (item.scope_id, item.budget_id) == place) {
-            let to = priced(item.priced_id, Some(amount(&item.unit_price)?.normalize()));
-            shift(Some(priced(item.priced_id, None)), to, amount(&item.cost)?, amount(&item.quantity)?);
-        }
-    }
-    Ok(lines)
 }
 
 /// Spreads a payment over the costs below its quota, or a refill over the refunds, in proportion. The rest paid debt.

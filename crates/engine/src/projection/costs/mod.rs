@@ -1,48 +1,57 @@
-//! Costs: spending of `cost_usd`, by minute, scope, priced resource, unit price, consumer and labels.
+//! Costs: the use of every budget and its cost, by period, scope and labels.
+//!
+//! A charge increments the total of its scope and of each ancestor, for its minute, hour, day and month. The store adds the
+//! increments up, so a flush reads no sum, and nothing is aggregated later. A report reads the fewest periods that make up
+//! its span, and only the totals of its own scope, or of the children if it groups by scope.
+//!
+//! A label with many values would make the totals as large as their input. The totals omit such a label, and the scope that
+//! was charged gets a second sum with it. See [`labels::Cardinality`].
 //!
 //! | key | value |
 //! |---|---|
-//! | 0; minute, 8 bytes; first revision of the stretch, 8 bytes; page, 8 bytes | `CostSums` |
-//! | 1; revision, 8 bytes | `ScopeMoved`; a deleted scope has no `to` |
-//! | 2; hold, 8 bytes | `CostSum` with the labels of a live hold |
-//! | 3; path, with 1 for `/`; 0; a [`Slot`](slot::Slot); `CostSum` without scope and figures | cost, quantity and credits, as text |
-//! | 3; path; 0; a minute's slot; 0; a number, 8 bytes | `CostPack`, from cluster version 15 |
-//! | 4 | `UpkeepCursor` of `index` |
-//! | 5; tree; 0; label | the cardinality sketch of `aggregate` |
-//!
-//! Sums are append-only and keep the path that their scope had at the time. Each sum covers one *stretch* of events,
-//! which ends at a flush, a scope move or a scope deletion. No move or deletion falls inside a stretch, so `report`
-//! finds a sum's current path by replaying those that follow the first revision of its stretch. From cluster version 14
-//! on they stay only until `index` has merged them.
+//! | 0 to 4; see `sums` | counters; see `figures` |
+//! | 5; hold, 8 bytes | `CostHold` |
+//! | 6; scope, 8 bytes; revision, 8 bytes | `CostPlacement` |
+//! | 7; root, 8 bytes; label | the number of its values, 8 bytes |
+//! | 8; root, 8 bytes; label; 0; value | nothing |
+//! | 9 | `UpkeepCursor`: how far the sums have expired |
+//! | 10; budget, 8 bytes | 1 for `cost_usd`, or else 0 |
 
-mod aggregate;
+mod budgets;
 mod event;
 mod figures;
-mod index;
+mod holds;
+mod labels;
 mod lines;
-mod moves;
-mod record;
+pub(super) mod migration;
+mod periods;
+mod placements;
 mod report;
-mod slot;
+mod sums;
 
-use std::collections::{BTreeMap, BTreeSet};
+use std::collections::BTreeMap;
 
-use indexmap::IndexMap;
 use prost::Message as _;
+use quorate_base::planted::{Bug, planted};
+use quorate_codec::Corrupt;
 use quorate_codec::event::stored::Happened;
-use quorate_codec::fields::Writer;
-use quorate_codec::{Corrupt, block, local};
-use quorate_ledger::money::COST;
-use quorate_ledger::{HoldId, LogTime, Revision};
-use quorate_proto::storage::v1 as storage;
+use quorate_ledger::{HoldId, LogTime, Revision, ScopeId};
+use quorate_proto::storage::v1::{CostHold, UpkeepCursor};
 use quorate_proto::v1;
 use quorate_store::Space;
 
+use self::budgets::{Budgets, budgets_of};
 use self::event::CostEvent;
-pub use self::figures::Figures;
-use self::lines::Article;
-pub use self::report::Entry;
-pub use self::report::{Group, Grouping, Report};
+pub use self::figures::{Article, Figures};
+use self::holds::Holds;
+pub use self::labels::{CONSUMER, LabelSettings};
+use self::labels::{Census, Label};
+use self::lines::{Accounts, Lines};
+use self::migration::Migration;
+use self::periods::{Expired, Grain};
+use self::placements::{Lineage, Placements};
+pub use self::report::{Entry, Query, Report};
+use self::sums::Increments;
 use super::upkeep::Upkeep;
 use super::views::{ViewBatch, Views};
 use super::{About, Folded, Projection, ProjectionError};
@@ -50,9 +59,9 @@ use super::{About, Folded, Projection, ProjectionError};
 /// What it is.
 pub const ABOUT: About = About {
     name: "costs",
-    purpose: "what was spent of cost_usd, by minute, scope, resource, consumer and labels",
+    purpose: "the use and the cost of every budget, by period, scope, consumer and labels",
     space: Space::Views,
-    number: 0x15,
+    number: 0x16,
     version: 1,
     needs_all_events: true,
 };
@@ -62,15 +71,13 @@ pub const MINUTE: LogTime = 60_000;
 
 const WHAT: &str = "a record of costs";
 
-const SUMS: u8 = 0;
-const MOVES: u8 = 1;
-const HOLDS: u8 = 2;
-const INDEX: u8 = 3;
-const CURSOR: u8 = 4;
-const SKETCHES: u8 = 5;
-
-/// Most sums of one record.
-const PAGE: usize = if cfg!(test) { 2 } else { 256 };
+const UNIQUE_SUMS: u8 = 4;
+const HOLDS: u8 = 5;
+const PLACEMENTS: u8 = 6;
+const LABEL_COUNTS: u8 = 7;
+const LABEL_VALUES: u8 = 8;
+const EXPIRED: u8 = 9;
+const BUDGETS: u8 = 10;
 
 type Labels = BTreeMap<String, String>;
 
@@ -88,110 +95,119 @@ fn parent(path: &str) -> Option<&str> {
     path.rsplit_once('/').map(|(parent, _)| parent)
 }
 
-/// A `CostSum` without figures, by which sums are told apart.
-fn item(scope: &str, article: Article, consumer: &[u8], labels: &Labels) -> Vec<u8> {
-    let mut item = Vec::with_capacity(64);
-    let mut fields = Writer(&mut item);
-    fields.text(1, scope);
-    if let Article::Priced(resource, _) = article {
-        prost::encoding::uint32::encode(2, &resource, fields.0);
-    }
-    fields.text(3, &String::from_utf8_lossy(consumer));
-    fields.labels(4, labels.iter().map(|(key, value)| (key.as_str(), value.as_str())));
-    if let Article::Priced(_, Some(price)) = article {
-        fields.decimal(6, price);
-    }
-    fields.number(9, article == Article::Debt);
-    item
+/// The paths from the root down to a scope.
+fn ancestors(path: &str) -> impl Iterator<Item = &str> {
+    path.match_indices('/').map(|(end, _)| &path[..end]).chain([path])
+}
+
+fn expired(views: &Views<'_>) -> Result<Expired, ProjectionError> {
+    Ok(views.message::<UpkeepCursor>(&[EXPIRED])?.unwrap_or_default().into())
+}
+
+/// The first minute of the first month that has a sum.
+fn first_month(views: &Views<'_>) -> Result<Option<u64>, ProjectionError> {
+    let mut first = None;
+    views.try_scan(&[Grain::Month as u8], &[Grain::Month as u8 + 1], |key, _| {
+        first = Some(number_in(key, 0)?);
+        Ok(false)
+    })?;
+    Ok(first)
 }
 
 /// The fold.
-#[derive(Debug, Default)]
+#[derive(Default)]
 pub struct Costs {
-    /// By the number of a resource, whether it is `cost_usd`, once an event has told. Numbers are never reused.
-    is_cost: Vec<Option<bool>>,
-    /// By minute and stretch.
-    sums: BTreeMap<(u64, Revision), IndexMap<Vec<u8>, Figures>>,
-    items: usize,
-    stretch: Option<Revision>,
-    /// Before the first sum, moves have nothing to take along.
-    has_sums: bool,
-    moves: Vec<(Revision, v1::ScopeMoved)>,
-    /// Of live holds with a line of `cost_usd`: their later events have no labels.
-    labels: BTreeMap<HoldId, Labels>,
-    changed_holds: BTreeSet<HoldId>,
-    index_resume: Vec<u8>,
-    drop_labels: Vec<String>,
+    budgets: Budgets,
+    holds: Holds,
+    placements: Placements,
+    census: Census,
+    increments: Increments,
 }
 
 impl Costs {
-    /// Its roll-ups drop these labels.
-    pub(super) fn dropping(labels: &[String]) -> Self {
-        Self { drop_labels: labels.to_vec(), ..Self::default() }
+    pub(super) fn new(settings: LabelSettings) -> Self {
+        Self { census: Census::new(settings), ..Self::default() }
     }
 
-    fn note_move(&mut self, revision: Revision, from: &str, to: &str) {
-        if self.has_sums {
-            self.stretch = None;
-            self.moves
-                .push((revision, v1::ScopeMoved { from: from.into(), to: to.into(), ..Default::default() }));
-        }
-    }
-
-    /// Decodes an event only if it concerns `cost_usd`.
-    fn fold_spend(
+    /// `consumer` is `None` for an event that is no spend. Such an event may change counters too, but can only pay debt.
+    fn fold_event(
         &mut self,
+        views: &Views<'_>,
         event: &Folded<'_>,
         hold: Option<HoldId>,
-        consumer: &[u8],
-    ) -> Result<(), Corrupt> {
-        let is_cost = |known: &[Option<bool>], resource: u32| known.get(resource as usize).copied().flatten();
-        if event.touched.iter().any(|touched| is_cost(&self.is_cost, touched.resource).is_none()) {
-            for touched in block::event(event.bytes)?.touched {
-                let resource = touched.resource_id as usize;
-                self.is_cost.resize(self.is_cost.len().max(resource + 1), None);
-                self.is_cost[resource] = Some(touched.resource == COST);
+        consumer: Option<&[u8]>,
+    ) -> Result<(), ProjectionError> {
+        let budgets = || event.touched.iter().filter(|touched| self.budgets.contains(touched.resource));
+        if budgets().next().is_none() {
+            return Ok(());
+        }
+        let mut message = CostEvent::decode(event.bytes).map_err(|error| Corrupt::new(WHAT, error))?;
+        let mut hold = hold;
+        if let Some(reserved) = message.reserved.take()
+            && reserved.lines.iter().any(|line| self.budgets.contains(line.resource_id))
+        {
+            let reported_cost = message.itemization.reported.base.clone();
+            self.holds.open(reserved.hold_id, CostHold { labels: reserved.labels, reported_cost });
+            hold = Some(reserved.hold_id);
+        }
+        if !message.moves_cost() && budgets().all(|touched| touched.used_change.is_zero()) {
+            return Ok(());
+        }
+        let Self { budgets, holds, placements, census, increments } = self;
+        let hold = hold.and_then(|id| holds.get(id));
+        let (labels, reported_cost) = (message.labels(hold), message.reported_cost(hold));
+        let accounts = Accounts::of(event.touched, budgets)?;
+        let spent = if consumer.is_some() { accounts.spent(&message, reported_cost)? } else { Lines::new() };
+        let consumer = String::from_utf8_lossy(consumer.unwrap_or_default());
+        for (refunded, lines) in accounts.settle(&message, spent)? {
+            let minute = refunded.map_or_else(|| message.spent_at(event.time), |charge| charge.date) / MINUTE;
+            let mut pairs: BTreeMap<&str, &str> = BTreeMap::new();
+            let pricing = refunded.iter().flat_map(|charge| charge.pricing_labels);
+            let named = labels.iter().chain(pricing).map(|(name, value)| (name.as_str(), value.as_str()));
+            pairs.extend(named.chain([(CONSUMER, &*consumer)]).filter(|(_, value)| !value.is_empty()));
+            let lines: Vec<_> = lines.iter().filter(|(_, figures)| !figures.is_zero()).collect();
+            for of_scope in lines.chunk_by(|one, next| one.0.0 == next.0.0) {
+                let charged_at = refunded.map(|charge| charge.revision);
+                let path = of_scope[0].0.0;
+                let lineage = lineage(views, placements, &accounts, path, event.revision, charged_at)?;
+                let mut labels = Vec::with_capacity(pairs.len());
+                for (&name, &value) in &pairs {
+                    let cardinality =
+                        census.count(views, (lineage[0], placements.scopes()), (name, value))?;
+                    labels.push(Label { name, value, cardinality });
+                }
+                let rows =
+                    figures::encode(of_scope.iter().map(|((_, article), figures)| (*article, **figures)));
+                increments.add(minute, &lineage, &labels, &rows);
             }
-        }
-        let is_cost = |resource| is_cost(&self.is_cost, resource) == Some(true);
-        let accounts = event.touched.iter().filter(|touched| is_cost(touched.resource));
-        let accounts: Vec<_> = accounts.map(lines::Account::of).collect::<Result<_, _>>()?;
-        if accounts.is_empty() {
-            return Ok(());
-        }
-        let message = CostEvent::decode(event.bytes).map_err(|error| Corrupt::new(WHAT, error))?;
-        if let Some(reserved) = &message.reserved
-            && !reserved.labels.is_empty()
-            && reserved.lines.iter().any(|line| is_cost(line.resource_id))
-        {
-            self.labels.insert(reserved.hold_id, reserved.labels.clone());
-            self.changed_holds.insert(reserved.hold_id);
-        }
-        if !message.moves_cost() && accounts.iter().all(|account| account.used_change.is_zero()) {
-            return Ok(());
-        }
-        let told = message.labels();
-        let labels = hold.filter(|_| told.is_empty()).and_then(|hold| self.labels.get(&hold)).unwrap_or(told);
-        let all = lines::of(&message, &accounts, !matches!(event.happened, Happened::Other))?.into_iter();
-        for (origin, ((scope, article), figures)) in
-            all.flat_map(|(origin, lines)| std::iter::repeat(origin).zip(lines))
-        {
-            let minute = origin.map_or_else(|| message.spent_at(event.time), |(date, _)| date) / MINUTE;
-            let with_pricing = origin.map(|(_, pricing)| {
-                let pricing = pricing.clone().into_iter().filter(|(_, value)| !value.is_empty());
-                labels.clone().into_iter().chain(pricing).collect()
-            });
-            let item = item(scope, article, consumer, with_pricing.as_ref().unwrap_or(labels));
-            let stretch = *self.stretch.get_or_insert(event.revision);
-            let sum = self.sums.entry((minute, stretch)).or_default().entry(item).or_insert_with(|| {
-                self.items += 1;
-                Figures::default()
-            });
-            *sum += figures;
-            self.has_sums = true;
         }
         Ok(())
     }
+}
+
+/// The scopes whose totals count a line of an event. A refund counts where its charge did.
+fn lineage(
+    views: &Views<'_>,
+    placements: &mut Placements,
+    accounts: &Accounts<'_>,
+    path: &str,
+    revision: Revision,
+    charged_at: Option<Revision>,
+) -> Result<Lineage, ProjectionError> {
+    let scope = || accounts.id_of(path).ok_or_else(|| Corrupt::new(WHAT, format!("no event touched {path}")));
+    let present = accounts.lineage(path);
+    if (charged_at.is_some() || present.is_none())
+        && let Some(placement) = placements.at(views, scope()?, charged_at.unwrap_or(revision))?
+    {
+        return Ok(placements::lineage_of(&placement));
+    }
+    // A scope whose debt came with a moved child may never have been charged itself.
+    let lineage: Vec<ScopeId> = match present {
+        Some(lineage) => lineage,
+        None => vec![scope()?],
+    };
+    placements.note(views, revision, path, &lineage)?;
+    Ok(lineage)
 }
 
 impl Projection for Costs {
@@ -200,36 +216,50 @@ impl Projection for Costs {
     }
 
     fn load(&mut self, views: &Views<'_>) -> Result<(), ProjectionError> {
-        let has = |kind: u8| views.last(&[kind], &[kind + 1]).map(|last| last.is_some());
-        *self = Self { has_sums: has(INDEX)? || has(SUMS)?, ..Self::dropping(&self.drop_labels) };
-        views.try_scan(&[HOLDS], &[HOLDS + 1], |key, value| {
-            self.labels.insert(number_in(key, 0)?, local::message::<storage::CostSum>(WHAT, value)?.labels);
-            Ok(true)
-        })
+        *self = Self {
+            budgets: Budgets::load(views)?,
+            holds: Holds::load(views)?,
+            placements: Placements::load(views)?,
+            ..Self::new(self.census.settings.clone())
+        };
+        Ok(())
     }
 
     fn records(&self) -> usize {
-        self.items + self.moves.len() + self.changed_holds.len()
+        self.increments.records() + self.holds.records() + self.placements.records() + self.census.records()
     }
 
-    fn fold(&mut self, _: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
+    fn fold(&mut self, views: &Views<'_>, event: &Folded<'_>) -> Result<(), ProjectionError> {
         match &event.happened {
-            Happened::ScopeMoved(moved) => self.note_move(event.revision, &moved.from, &moved.to),
-            Happened::ScopeDeleted(deleted) => self.note_move(event.revision, &deleted.path, ""),
-            Happened::Reserved(origin) | Happened::Spent(origin) => {
-                self.fold_spend(event, None, origin.consumer)?;
-            }
-            Happened::Changed(hold, origin) => self.fold_spend(event, Some(*hold), origin.consumer)?,
-            Happened::Closed(hold, origin) => {
-                self.fold_spend(event, Some(*hold), origin.consumer)?;
-                if self.labels.remove(hold).is_some() {
-                    self.changed_holds.insert(*hold);
+            Happened::ResourceRegistered(registered) => {
+                let resource = registered.resource.as_ref();
+                if let Some(budget) = resource.filter(|resource| resource.kind() == v1::ResourceKind::Budget)
+                {
+                    self.budgets.register(registered.resource_id, &budget.name);
                 }
             }
-            // A new credit pays debt.
-            Happened::Other => self.fold_spend(event, None, &[])?,
+            Happened::Reserved(origin) | Happened::Spent(origin) => {
+                self.fold_event(views, event, None, Some(origin.consumer))?;
+            }
+            Happened::Changed(hold, origin) => {
+                self.fold_event(views, event, Some(*hold), Some(origin.consumer))?
+            }
+            Happened::Closed(hold, origin) => {
+                self.fold_event(views, event, Some(*hold), Some(origin.consumer))?;
+                self.holds.close(*hold);
+            }
+            Happened::Other => self.fold_event(views, event, None, None)?,
             _ => {}
         }
+        Ok(())
+    }
+
+    fn write(&mut self, views: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
+        std::mem::take(&mut self.increments).write(batch, expired(views)?);
+        self.holds.write(batch);
+        self.placements.write(batch);
+        self.census.write(batch);
+        self.budgets.write(batch);
         Ok(())
     }
 
@@ -239,36 +269,43 @@ impl Projection for Costs {
         batch: &mut ViewBatch<'_>,
         upkeep: &Upkeep,
     ) -> Result<(), ProjectionError> {
-        index::Indexer::step(views, batch, &mut self.index_resume, upkeep, &self.drop_labels)
+        migration::remove_source(views, batch, upkeep.version)?;
+        let before = expired(views)?;
+        let after = Expired {
+            minutes_before: before.minutes_before.max(upkeep.hours_before / MINUTE),
+            hours_before: before.hours_before.max(upkeep.days_before / MINUTE),
+        };
+        if after == before {
+            return Ok(());
+        }
+        if let Some(first) = first_month(views)? {
+            let newly_expired = |grain| before.before(grain).max(first)..after.before(grain);
+            let parts = Grain::ALL
+                .into_iter()
+                .flat_map(|grain| grain.expiring(newly_expired(grain)).map(move |part| (grain as u8, part)));
+            for (series, part) in parts.chain([(UNIQUE_SUMS, newly_expired(Grain::Minute))]) {
+                let (from, to) = sums::range(series, &part);
+                batch.delete_range(&from, &to);
+            }
+        }
+        batch.put_message(&[EXPIRED], &UpkeepCursor::from(after));
+        Ok(())
     }
 
-    fn write(&mut self, _: &Views<'_>, batch: &mut ViewBatch<'_>) -> Result<(), ProjectionError> {
-        (self.items, self.stretch) = (0, None);
-        for ((minute, stretch), sums) in std::mem::take(&mut self.sums) {
-            let mut sums: Vec<_> = sums.iter().collect();
-            // The index merges neighbours faster.
-            sums.sort_unstable_by_key(|(item, _)| *item);
-            for (page, sums) in (0..).zip(sums.chunks(PAGE)) {
-                batch.put_fields(&key(SUMS, &[minute, stretch, page]), |record| {
-                    for (item, figures) in sums {
-                        record.message(1, |sum| {
-                            sum.0.extend_from_slice(item);
-                            figures.write(sum);
-                        });
-                    }
-                });
-            }
+    /// The events that registered the budgets may be gone.
+    fn clear(
+        &mut self,
+        _: &Views<'_>,
+        batch: &mut ViewBatch<'_>,
+        horizon: Revision,
+    ) -> Result<Revision, ProjectionError> {
+        if !planted(Bug::RebuildOnTop) {
+            batch.delete_range(&[], &[BUDGETS]);
         }
-        for (revision, moved) in self.moves.drain(..) {
-            batch.put_message(&key(MOVES, &[revision]), &moved);
-        }
-        for hold in std::mem::take(&mut self.changed_holds) {
-            let key = key(HOLDS, &[hold]);
-            match self.labels.get(&hold).cloned() {
-                Some(labels) => batch.put_message(&key, &storage::CostSum { labels, ..Default::default() }),
-                None => batch.delete(&key),
-            }
-        }
-        Ok(())
+        Ok(horizon)
+    }
+
+    fn migration(&self) -> Option<Migration> {
+        Some(Migration::new(self.census.settings.clone()))
     }
 }

@@ -1,236 +1,249 @@
-//! Sums of the stored costs, at the paths that their scopes have now.
+//! Reads the sums of a scope in a span.
+//!
+//! A call can be in three sums, with more labels in each: see [`Cardinality`]. A report counts it once, in the first of those
+//! that has the labels it needs. For example, a total says that it omits `key`, so a report by `key` skips that total and
+//! reads the own sums of the scopes below.
 
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use quorate_codec::{Corrupt, local};
+use quorate_codec::Corrupt;
 use quorate_ledger::value::Sum;
-use quorate_ledger::{LogTime, Path, ResourceId};
-use quorate_proto::storage::v1 as storage;
+use quorate_ledger::{LogTime, ResourceId, ScopeId};
 use quorate_store::Read;
 
-use super::aggregate::{BASE, CONSUMER, family_for};
-use super::moves::Moves;
-use super::slot::{Level, Slot, cover};
-use super::{ABOUT, CURSOR, Figures, MINUTE, MOVES, SUMS, WHAT, index, key, number_in, record};
+use super::labels::Cardinality;
+use super::periods::{Expired, Grain, cover};
+use super::placements::{self, Lineage};
+use super::{
+    ABOUT, Article, Figures, MINUTE, UNIQUE_SUMS, expired, figures, first_month, key, number_in, sums,
+};
 use crate::projection::ProjectionError;
 use crate::projection::views::Views;
 
-/// What a row of a report is.
-#[derive(Debug, Clone, PartialEq, Eq)]
-pub enum Grouping {
-    /// A child of the scope, or the scope itself.
-    Scope,
-    /// What was priced.
-    Resource,
-    /// Who consumed it.
-    Consumer,
-    /// The value of this label.
-    Label(String),
-}
-
-impl Grouping {
-    fn tag(&self) -> Option<&str> {
-        match self {
-            Self::Scope | Self::Resource => None,
-            Self::Consumer => Some(CONSUMER),
-            Self::Label(label) => Some(label),
-        }
-    }
-}
-
-/// What the costs of a row have in common.
-#[derive(Debug, Clone, PartialEq, Eq, PartialOrd, Ord)]
-pub enum Group {
-    /// A path, a consumer or the value of a label; empty for what has none.
-    Named(String),
-    /// The priced resource; `None` for what was spent directly.
-    Priced(Option<ResourceId>),
+/// What a report needs of the sums.
+pub struct Query<'a> {
+    /// Both ends are [rounded](Report::rounded).
+    pub span: Range<LogTime>,
+    pub labels: &'a [&'a str],
+    pub by_child: bool,
+    /// The end of the report's day or month that contains a time.
+    pub next_cut: &'a dyn Fn(LogTime) -> LogTime,
 }
 
 /// One stored sum, or its negative.
 pub struct Entry<'a> {
-    /// The minutes that it counts for. They cross a cut only if they are one rolled-up bucket.
+    /// The time that it counts for. It crosses a cut only if the finer sums have expired.
     pub span: Range<LogTime>,
-    pub unit_price: Option<Sum>,
-    pub figures: Figures,
-    branch: &'a str,
-    tags: storage::CostSum,
+    /// `None` for the scope itself, and in a report that is not by child.
+    pub child: Option<ScopeId>,
+    /// Of the query's labels; empty for one that the calls lacked.
+    pub values: &'a [&'a str],
+    pub lines: &'a [(Article, Figures)],
 }
 
-impl Entry<'_> {
-    pub fn group(&self, by: &Grouping) -> Group {
-        match by {
-            Grouping::Scope => Group::Named(self.branch.to_owned()),
-            Grouping::Resource if self.tags.debt => Group::Named(String::new()),
-            Grouping::Resource => Group::Priced(self.tags.priced_id.map(ResourceId)),
-            Grouping::Consumer => Group::Named(self.tags.consumer.clone()),
-            Grouping::Label(label) => Group::Named(self.tags.labels.get(label).cloned().unwrap_or_default()),
-        }
-    }
-}
-
-/// The costs at and below a scope.
+/// The use at and below a scope.
 pub struct Report<'a> {
-    store: &'a dyn Read,
-    scope: &'a str,
+    views: Views<'a>,
+    scope: ScopeId,
 }
 
-impl<'a> Report<'a> {
-    /// The costs of a subtree in a store, which must not change while they are read.
-    pub fn new(store: &'a dyn Read, scope: &'a Path) -> Self {
-        Self { store, scope: scope.as_str() }
-    }
-
-    /// A time, rounded down to the minute, or to the hour or day where sums are rolled up.
-    pub fn rounded(&self, time: LogTime) -> Result<LogTime, ProjectionError> {
-        Ok(index::bucket(
-            &Views::new(self.store, ABOUT).message(&[CURSOR])?.unwrap_or_default(),
-            time / MINUTE,
-        )
-        .start
-            * MINUTE)
-    }
-
-    /// The scope itself or the child of it that a path lies in; `None` for a path outside it.
-    fn branch<'p>(&self, path: &'p str) -> Option<&'p str> {
-        match path.strip_prefix(self.scope)? {
-            "" => Some(path),
-            rest => {
-                let name = rest.strip_prefix('/')?.split('/').next()?;
-                Some(&path[..self.scope.len() + 1 + name.len()])
-            }
-        }
-    }
-
-    /// The groups that cost something in a span, whose times are rounded down to their buckets.
-    pub fn sums(
-        &self,
-        by: &Grouping,
-        span: (LogTime, LogTime),
-    ) -> Result<BTreeMap<Group, Sum>, ProjectionError> {
-        let mut sums =
-            self.fold(span, &[by], &|_| LogTime::MAX, |sums: &mut BTreeMap<Group, Sum>, entry| {
-                *sums.entry(entry.group(by)).or_default() += entry.figures.cost;
-            })?;
-        sums.retain(|_, cost| !cost.is_zero());
-        Ok(sums)
-    }
-
-    /// Visits the sums of a span in one snapshot, in no order. They may lack all tags but those in `by`. `next_cut` gives
-    /// the end of the report's day or month with a time.
-    pub fn fold<T: Default>(
-        &self,
-        (from, to): (LogTime, LogTime),
-        by: &[&Grouping],
-        next_cut: &dyn Fn(LogTime) -> LogTime,
-        visit: impl Fn(&mut T, &Entry<'_>),
-    ) -> Result<T, ProjectionError> {
-        let mut folded = T::default();
-        self.scan(from / MINUTE..to / MINUTE, by, next_cut, &mut |entry| visit(&mut folded, entry))?;
-        Ok(folded)
-    }
-
-    fn scan(
-        &self,
-        minutes: Range<u64>,
-        by: &[&Grouping],
-        next_cut: &dyn Fn(LogTime) -> LogTime,
-        visit: &mut dyn FnMut(&Entry<'_>),
-    ) -> Result<(), ProjectionError> {
-        let views = Views::new(self.store, ABOUT);
-        let (cursor, mut moves) = (views.message(&[CURSOR])?.unwrap_or_default(), Moves::default());
-        views.try_scan(&[MOVES], &[MOVES + 1], |key, value| moves.add(key, value).map(|()| true))?;
-        let minutes = index::bucket(&cursor, minutes.start).start..index::bucket(&cursor, minutes.end).start;
-        let mut add =
-            |terms: &[Term], mut tags: storage::CostSum, figures: Figures, since| -> Result<(), Corrupt> {
-                let path = moves.heir(std::mem::take(&mut tags.scope), since);
-                let Some(branch) = path.as_deref().and_then(|path| self.branch(path)) else { return Ok(()) };
-                let unit_price = match tags.unit_price.as_str() {
-                    "" => None,
-                    text => Some(Sum::parse(text).ok_or_else(|| Corrupt::new(WHAT, "a price is no number"))?),
-                };
-                let mut entry = Entry { span: 0..0, unit_price, figures, branch, tags };
-                for (minutes, is_negative) in terms {
-                    entry.span = minutes.start * MINUTE..minutes.end * MINUTE;
-                    entry.figures = if *is_negative { -figures } else { figures };
-                    visit(&entry);
-                }
-                Ok(())
-            };
-        let alone = |minute| [(index::bucket(&cursor, minute), false)];
-        views.try_scan(&key(SUMS, &[minutes.start]), &key(SUMS, &[minutes.end]), |key, value| {
-            for mut sum in local::message::<storage::CostSums>(WHAT, value)?.sums {
-                let figures = Figures::take(&mut sum)?;
-                add(&alone(number_in(key, 0)?), sum, figures, number_in(key, 1)?)?;
-            }
-            Ok(true)
-        })?;
-        // A move that the index has not applied yet may lead into the subtree.
-        let mut ranges: Vec<_> =
-            moves.sources(cursor.revision).chain([self.scope]).map(record::subtree).collect();
-        ranges.sort_by(|one, other| one.start.cmp(&other.start));
-        ranges.dedup_by(|inner, outer| outer.contains(&inner.start));
-
-        let grouped: Vec<_> = by.iter().filter_map(|grouping| grouping.tag()).collect();
-        let (plan, aggregates) = plan(&cursor, &minutes, &grouped, next_cut).unwrap_or_default();
-        let mut slots: BTreeSet<_> =
-            plan.keys().map(|&(level, minute)| Slot { level, family: BASE, minute }).collect();
-        let mut pending = Some(Slot::at(minutes.start.max(aggregates.watermark))..Slot::at(minutes.end));
-        while !slots.is_empty() || pending.is_some() {
-            let (planned, pending) = (std::mem::take(&mut slots), pending.take());
-            let wanted = |slot: Slot| {
-                let pending =
-                    pending.iter().filter_map(|it| Some(slot.max(it.start)).filter(|next| *next < it.end));
-                pending.chain(planned.range(slot..).next().copied()).min()
-            };
-            for keys in &ranges {
-                record::skip_scan(&views, keys, wanted, usize::MAX, |key, sum, figures| {
-                    let (slot, sum) = record::decode(sum)?;
-                    if slot.level == Level::Minute && !index::is_aggregated(&aggregates, key, slot.minute) {
-                        if minutes.contains(&slot.minute) {
-                            add(&alone(slot.minute), sum, figures, cursor.revision)?;
-                        }
-                    } else if let Some(family) = family_for(&sum, &grouped) {
-                        slots.insert(Slot { family, ..slot });
-                    } else if let Some(terms) = plan.get(&(slot.level, slot.minute)) {
-                        add(terms, sum, figures, cursor.revision)?;
-                    }
-                    Ok(())
-                })?;
-            }
-        }
-        Ok(())
-    }
-}
-
-/// The minutes that a sum counts for, and whether it is subtracted there.
+/// The minutes that a period counts for, and whether it is subtracted there.
 type Term = (Range<u64>, bool);
 
-/// The periods to read, each with its terms.
-type Plan = BTreeMap<(Level, u64), Vec<Term>>;
+impl<'a> Report<'a> {
+    /// The store must not change while it is read.
+    pub fn new(store: &'a dyn Read, scope: ScopeId) -> Self {
+        Self { views: Views::new(store, ABOUT), scope }
+    }
 
-/// `None` if the aggregates cannot answer.
+    /// A time, rounded down to the minute, or to the hour or day where the finer sums have expired.
+    pub fn rounded(&self, time: LogTime) -> Result<LogTime, ProjectionError> {
+        Ok(expired(&self.views)?.bucket(time / MINUTE).start * MINUTE)
+    }
+
+    /// The name that a scope had when it was last charged as a child of this one.
+    pub fn name_of_child(&self, child: ScopeId) -> Result<String, ProjectionError> {
+        let mut all = placements::all_of(&self.views, child)?.into_iter();
+        let last = all.rfind(|placement| placement.lineage.ends_with(&[self.scope.0, child.0]));
+        Ok(last.map(|placement| placement.name).unwrap_or_default())
+    }
+
+    /// The resources that cost something in a span. `None` is `cost_usd` that was spent directly.
+    pub fn cost_by_resource(
+        &self,
+        span: Range<LogTime>,
+    ) -> Result<BTreeMap<Option<ResourceId>, Sum>, ProjectionError> {
+        let mut costs = BTreeMap::<_, Sum>::new();
+        self.scan(
+            &Query { span, labels: &[], by_child: false, next_cut: &|_| LogTime::MAX },
+            &mut |entry| {
+                for (article, figures) in entry.lines {
+                    let resource =
+                        if let Article::Resource(resource, _) = article { Some(*resource) } else { None };
+                    *costs.entry(resource).or_default() += figures.cost;
+                }
+            },
+        )?;
+        costs.retain(|_, cost| !cost.is_zero());
+        Ok(costs)
+    }
+
+    /// Visits the sums in no order. If the values of a label of the query have expired, returns the time up to which they
+    /// have, and else 0.
+    pub fn scan(
+        &self,
+        query: &Query<'_>,
+        visit: &mut dyn FnMut(&Entry<'_>),
+    ) -> Result<LogTime, ProjectionError> {
+        let months = Grain::Month as u8;
+        let Some((first, (last, _))) =
+            first_month(&self.views)?.zip(self.views.last(&[months], &[months + 1])?)
+        else {
+            return Ok(0);
+        };
+        let expired = expired(&self.views)?;
+        let start = expired.bucket(query.span.start / MINUTE).start.max(first);
+        let end =
+            expired.bucket(query.span.end / MINUTE).start.min(Grain::Month.period(number_in(&last, 0)?).end);
+        let placements = placements::all_of(&self.views, self.scope)?;
+        let lineages: BTreeSet<_> = placements.iter().map(placements::lineage_of).collect();
+
+        let cut = if query.labels.is_empty() { 0 } else { expired.minutes_before };
+        let mut lacks_values = false;
+        for (minutes, has_unique_sums) in [(start..end.min(cut), false), (start.max(cut)..end, true)] {
+            let plan = plan(expired, &minutes, query.next_cut);
+            for lineage in &lineages {
+                let mut scan = Scan {
+                    views: &self.views,
+                    query,
+                    lineage,
+                    has_unique_sums,
+                    has_unique_labels: false,
+                    visit,
+                };
+                plan.iter().try_for_each(|(&(grain, start), terms)| scan.period(grain, start, terms))?;
+                if scan.has_unique_labels && has_unique_sums {
+                    scan.unique_sums(&minutes)?;
+                }
+                lacks_values |= scan.has_unique_labels && !has_unique_sums;
+            }
+        }
+        Ok(if lacks_values { cut * MINUTE } else { 0 })
+    }
+}
+
+/// The periods to read for a span of whole buckets.
 fn plan(
-    cursor: &storage::UpkeepCursor,
+    expired: Expired,
     minutes: &Range<u64>,
-    grouped: &[&str],
     next_cut: &dyn Fn(LogTime) -> LogTime,
-) -> Option<(Plan, storage::CostAggregates)> {
-    let aggregates = cursor.aggregates.as_ref().filter(|it| {
-        it.end_minute > 0 && !it.dropped_labels.iter().any(|label| grouped.contains(&label.as_str()))
-    })?;
-    let mut start = minutes.start.max(Level::Month.period(aggregates.first_minute).start);
-    let end = minutes.end.min(Level::Month.period(aggregates.end_minute).end);
-    let mut plan = BTreeMap::<_, Vec<_>>::new();
-    while start < end {
+) -> BTreeMap<(Grain, u64), Vec<Term>> {
+    let (mut plan, mut start) = (BTreeMap::<_, Vec<_>>::new(), minutes.start);
+    while start < minutes.end {
         // A bucket across a cut stands alone.
-        let cut = index::bucket(cursor, next_cut(start * MINUTE) / MINUTE).start;
-        let segment = start..cut.max(index::bucket(cursor, start).end).min(end);
+        let cut = expired.bucket(next_cut(start * MINUTE) / MINUTE).start;
+        let segment = start..cut.max(expired.bucket(start).end).min(minutes.end);
         for (period, is_negative) in cover(&segment) {
             plan.entry(period).or_default().push((segment.clone(), is_negative));
         }
         start = segment.end;
     }
-    Some((plan, aggregates.clone()))
+    plan
+}
+
+/// Reads the sums of one placement of the scope.
+struct Scan<'a> {
+    views: &'a Views<'a>,
+    query: &'a Query<'a>,
+    lineage: &'a Lineage,
+    /// Where those have expired, a call counts as if it lacked its unique labels.
+    has_unique_sums: bool,
+    /// Whether a label of the query was unique in some sum.
+    has_unique_labels: bool,
+    visit: &'a mut dyn FnMut(&Entry<'_>),
+}
+
+impl Scan<'_> {
+    fn period(&mut self, grain: Grain, start: u64, terms: &[Term]) -> Result<(), ProjectionError> {
+        let (period, depth) = (key(grain as u8, &[start]), self.lineage.len());
+        let needs_own_sums = self.layer(&period, sums::totals(depth), Cardinality::Few, terms)?;
+        if self.query.by_child {
+            self.layer(&period, sums::totals(depth + 1), Cardinality::Few, terms)?;
+        }
+        if needs_own_sums {
+            self.layer(&period, sums::OWN, Cardinality::Many, terms)?;
+        }
+        Ok(())
+    }
+
+    fn unique_sums(&mut self, minutes: &Range<u64>) -> Result<(), ProjectionError> {
+        let mut next = Some(minutes.start);
+        while let Some(start) = next.take() {
+            let ((from, to), mut found) = (sums::range(UNIQUE_SUMS, &(start..minutes.end)), None);
+            self.views.try_scan(&from, &to, |key, _| {
+                found = Some(number_in(key, 0)?);
+                Ok(false)
+            })?;
+            if let Some(minute) = found {
+                let terms = [(minute..minute + 1, false)];
+                self.layer(&key(UNIQUE_SUMS, &[minute]), sums::OWN, Cardinality::Unique, &terms)?;
+                next = Some(minute + 1);
+            }
+        }
+        Ok(())
+    }
+
+    /// Visits the sums of a layer, whose labels go up to `kept`. Returns whether some of its calls need the own sums.
+    fn layer(
+        &mut self,
+        period: &[u8],
+        layer: u8,
+        kept: Cardinality,
+        terms: &[Term],
+    ) -> Result<bool, ProjectionError> {
+        let from = [period, &sums::prefix(layer, self.lineage)].concat();
+        let (to, mut needs_own_sums) = ([&from[..], &[u8::MAX; 5]].concat(), false);
+        self.views.try_scan(&from, &to, |key, value| {
+            needs_own_sums |= self.sum(&key[from.len()..], value, kept, terms)? == Cardinality::Many;
+            Ok(true)
+        })?;
+        Ok(needs_own_sums)
+    }
+
+    /// Visits a sum if it is the one in which its calls count. Returns which one that is.
+    fn sum(
+        &mut self,
+        rest: &[u8],
+        value: &[u8],
+        kept: Cardinality,
+        terms: &[Term],
+    ) -> Result<Cardinality, Corrupt> {
+        let (child, labels) = sums::read_rest(rest)?;
+        let (mut needed, mut values) = (Cardinality::Few, Vec::with_capacity(self.query.labels.len()));
+        for name in self.query.labels {
+            let label = labels.iter().find(|label| label.name == *name);
+            let cardinality = label.map_or(Cardinality::Few, |label| label.cardinality);
+            self.has_unique_labels |= cardinality == Cardinality::Unique;
+            if cardinality < Cardinality::Unique || self.has_unique_sums {
+                needed = needed.max(cardinality);
+            }
+            values.push(label.map_or("", |label| label.value));
+        }
+        if needed != kept {
+            return Ok(needed);
+        }
+        let (lines, child) = (figures::decode(value)?, child.filter(|_| self.query.by_child));
+        let negated: Vec<_> = lines.iter().map(|(article, figures)| (*article, -*figures)).collect();
+        for (minutes, is_negative) in terms {
+            let (added, taken) = if *is_negative { (&negated, &lines) } else { (&lines, &negated) };
+            let span = minutes.start * MINUTE..minutes.end * MINUTE;
+            (self.visit)(&Entry { span: span.clone(), child, values: &values, lines: added });
+            // The use of the scope itself is its total, less those of its children.
+            if child.is_some() && kept == Cardinality::Few {
+                (self.visit)(&Entry { span, child: None, values: &values, lines: taken });
+            }
+        }
+        Ok(needed)
+    }
 }

@@ -3,6 +3,7 @@
 
 #![allow(clippy::cast_possible_truncation)] // Of small numbers.
 
+mod cost_reports;
 mod expected;
 mod isolation;
 mod queue;
@@ -494,19 +495,20 @@ fn costs_and_holders_follow_moves_and_deletions_whenever_they_were_written() {
             assert!(!matches!(last.body, Some(Body::Rejected(_))), "{last:?}");
         }
         run(&mut runner(&source));
-        let sums = |path: &Path, by| cost_sums(&source, path, &by, (0, u64::MAX)).expect("sums");
+        // A scope keeps what was spent under it, and a new scope of the same name starts with nothing.
+        let totals = ["acme", "acme/a", "acme/ab", "acme/ab/y", "beta"]
+            .map(|path| cost_reports::total(&source, path, 0..u64::MAX).to_string());
+        assert_eq!(totals, ["78.5", "8", "63.5", "1.5", "0"], "when written every {every}");
+        let by_team = [(String::new(), "14.5".parse().unwrap()), ("red".to_owned(), 64.into())];
+        assert_eq!(cost_reports::by_label(&source, "team").expect("sums"), by_team.into());
         let state = source.state.lock().unwrap();
         let cost = state.resource_id(&ledger::Name::parse("cost_usd").unwrap()).expect("built in");
         for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
             let used = scope.account(cost).map_or(Decimal::ZERO, |account| account.used.number());
-            let reported: Decimal = sums(&scope.path, costs::Grouping::Scope).values().sum();
             let (holders, _) = holders::largest(&*source.store, &scope.path, cost, None, 9).expect("holders");
             let of_holders: Decimal = holders.iter().map(|(_, amounts)| amounts.used).sum();
-            assert_eq!((reported, of_holders), (used, used), "{} when written every {every}", scope.path);
+            assert_eq!(of_holders, used, "{} when written every {every}", scope.path);
         }
-        let by_team = sums(&Path::parse("acme").unwrap(), costs::Grouping::Label("team".into()));
-        let group = |name: &str, cost: &str| (costs::Group::Named(name.into()), cost.parse().unwrap());
-        assert_eq!(by_team, [group("", "14.5"), group("red", "64")].into());
     }
 }
 
@@ -548,15 +550,4 @@ fn each_projection_has_a_name_and_a_number_of_its_own() {
         let others = abouts[position + 1..].iter();
         assert!(others.clone().all(|other| other.name != about.name && other.number != about.number));
     }
-}
-
-/// The sums of a cost report, to 28 digits.
-fn cost_sums(
-    source: &Source,
-    scope: &Path,
-    by: &costs::Grouping,
-    span: (u64, u64),
-) -> Result<BTreeMap<costs::Group, Decimal>, ProjectionError> {
-    let sums = costs::Report::new(&*source.store, scope).sums(by, span)?;
-    Ok(sums.into_iter().map(|(group, sum)| (group, sum.approximate())).collect())
 }

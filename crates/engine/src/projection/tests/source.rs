@@ -104,6 +104,10 @@ impl Journal for Source {
         self.scopes.load(Ordering::SeqCst)
     }
 
+    fn with_state(&self, read: &mut dyn FnMut(&State)) {
+        read(&self.state.lock().unwrap());
+    }
+
     fn let_go(&self) -> Revision {
         self.state.lock().unwrap().compacted_at()
     }

@@ -5,7 +5,6 @@ use std::ops::Range;
 
 use quorate_codec::{command, number};
 use quorate_engine::projection::costs;
-use quorate_engine::projection::costs::Grouping;
 use quorate_insight::anomalies::MEMORY_MS;
 use quorate_insight::series::{DAY_MS, HOUR_MS};
 use quorate_insight::statistics::rounded;
@@ -109,15 +108,15 @@ impl Service {
         if !is_counted {
             return Ok(None);
         }
-        let read =
-            |store: &_| costs::Report::new(store, path).sums(&Grouping::Resource, (span.start, span.end));
+        let scope = page::scope(&self.node.state(), path)?.id;
+        let read = |store: &_| costs::Report::new(store, scope).cost_by_resource(span);
         let (sums, _) = self.read_views(costs::ABOUT, survey.wanted, read).await?;
         Ok(Some(cost::ranked(&self.node.state(), sums)))
     }
 
     async fn projected_month(&self, survey: &Survey, path: &Path) -> Result<String, Failure> {
         let month = CostPeriod::of(&self.node.state(), path, survey.now, |every| every == Every::Month)?;
-        let read = |store: &_| month.project(&costs::Report::new(store, path));
+        let read = |store: &_| month.project(store);
         Ok(self.read_views(costs::ABOUT, survey.wanted, read).await?.0.projected)
     }
 
@@ -163,8 +162,11 @@ impl Service {
                 cost.map(|cost| number::write(per_month(cost.approximate(), (end - first_spend).max(DAY_MS))))
             }
         };
-        let rows =
-            costs.into_iter().flatten().map(|(group, cost)| v1::CostRow { group, cost: cost.to_string() });
+        let rows = costs.into_iter().flatten().map(|(group, cost)| v1::CostRow {
+            group,
+            cost: cost.to_string(),
+            ..Default::default()
+        });
         let efficiency = overall_efficiency(&quotas);
         let mut warnings = survey.warnings;
         Ok(v1::GetAnalyticsResponse {

@@ -124,7 +124,7 @@ impl Service {
 
             if page::resource(&self.node.state(), COST).is_ok() {
                 let period = CostPeriod::of(&self.node.state(), path, response.time_ms, |_| true)?;
-                let project = |store: &_| period.project(&costs::Report::new(store, path));
+                let project = |store: &_| period.project(store);
                 let (v1::CostProjection { start_ms, end_ms, spent, .. }, _) =
                     self.read_views(costs::ABOUT, wanted, project).await?;
                 response.spend = Some(v1::StandingSpend { start_ms, end_ms, spent });

@@ -5,12 +5,13 @@ use std::num::NonZeroU64;
 
 use quorate_codec::number;
 use quorate_engine::projection::ProjectionError;
-use quorate_engine::projection::costs::{Group, Grouping, Report};
+use quorate_engine::projection::costs::Report;
 use quorate_ledger::money::{COST, HOUR};
 use quorate_ledger::value::Sum;
 use quorate_ledger::value::{Calendar, Every, Window};
-use quorate_ledger::{Amount, LogTime, Path, ResourceId, Scope, State};
+use quorate_ledger::{Amount, LogTime, Path, ResourceId, Scope, ScopeId, State};
 use quorate_proto::v1;
+use quorate_store::Read;
 use rust_decimal::Decimal;
 
 use crate::service::Failure;
@@ -46,6 +47,7 @@ fn run_rates(state: &State, scope: &Scope, cost: ResourceId, rest: Window) -> BT
 
 /// The period that a scope's cost is projected over, copied out of the state.
 pub(in crate::service) struct CostPeriod {
+    pub(super) scope: ScopeId,
     window: Window,
     now: LogTime,
     /// Of the scope's own quota.
@@ -84,6 +86,7 @@ impl CostPeriod {
         // The limit of a prepaid account sums all its top-ups, and says nothing of one period.
         let limited = scope.account(cost).filter(|_| credits.is_none() || period(scope).is_some());
         Ok(Self {
+            scope: scope.id,
             credits: credits.map(|meter| [meter.balance, meter.debt + meter.arrears].map(amount)),
             window,
             now,
@@ -96,16 +99,16 @@ impl CostPeriod {
 
     pub(in crate::service) fn project(
         &self,
-        report: &Report<'_>,
+        store: &dyn Read,
     ) -> Result<v1::CostProjection, ProjectionError> {
         let charges = match self.used {
             Some(_) if self.rates.is_empty() => BTreeMap::new(),
-            _ => report.sums(&Grouping::Resource, (self.window.start, LogTime::MAX))?,
+            _ => Report::new(store, self.scope).cost_by_resource(self.window.start..LogTime::MAX)?,
         };
         Ok(self.projection(&charges))
     }
 
-    fn projection(&self, charges: &BTreeMap<Group, Sum>) -> v1::CostProjection {
+    fn projection(&self, charges: &BTreeMap<Option<ResourceId>, Sum>) -> v1::CostProjection {
         let Window { start, end } = self.window;
         let money = |units| Decimal::try_from_i128_with_scale(units, self.decimals).unwrap_or(Decimal::MAX);
         let total = |part: fn(&RunRate) -> i128| self.rates.values().map(part).fold(0, i128::saturating_add);
@@ -118,7 +121,7 @@ impl CostPeriod {
         let at_pace = |spent: Sum| spent.approximate().saturating_mul(rest);
         // Live holds are part of the pace of their resource, so only their excess over it is added.
         let excess = self.rates.iter().map(|(priced, rate)| {
-            let mut spent = charges.get(&Group::Priced(Some(*priced))).copied().unwrap_or_default();
+            let mut spent = charges.get(&Some(*priced)).copied().unwrap_or_default();
             spent += money(rate.uncharged / HOUR);
             money(rate.ahead / HOUR).saturating_sub(at_pace(spent)).max(Decimal::ZERO)
         });
@@ -147,8 +150,17 @@ mod tests {
     fn projected(now: LogTime, priced: u32, cents: i128) -> String {
         let rates = [(ResourceId(priced), RunRate { ahead: cents * HOUR, ..RunRate::default() })].into();
         let window = Window { start: 1_000, end: 4_000 };
-        let period = CostPeriod { window, now, limit: None, used: None, credits: None, rates, decimals: 2 };
-        period.projection(&[(Group::Priced(Some(ResourceId(0))), Decimal::TEN.into())].into()).projected
+        let period = CostPeriod {
+            scope: ScopeId(0),
+            window,
+            now,
+            limit: None,
+            used: None,
+            credits: None,
+            rates,
+            decimals: 2,
+        };
+        period.projection(&[(Some(ResourceId(0)), Decimal::TEN.into())].into()).projected
     }
 
     #[test]

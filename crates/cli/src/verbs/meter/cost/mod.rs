@@ -1,5 +1,7 @@
 //! The cost report, as a table, JSON or CSV.
 
+mod sheet;
+
 use std::io;
 use std::str::FromStr;
 
@@ -10,6 +12,7 @@ use quorate_client::{Client, v1};
 use quorate_describe::utc;
 use quorate_ledger::value::Sum;
 
+use self::sheet::Sheet;
 use crate::args::times::Bound;
 use crate::args::values;
 use crate::call::context::Context;
@@ -19,7 +22,7 @@ use crate::render::output::table;
 
 #[derive(Debug, Subcommand)]
 pub enum CostCommand {
-    /// Show what a scope and everything below it has spent, and the projected cost of the period
+    /// Show the cost, calls and quantities of a scope and everything below it, and the projected cost of the period
     Report(ReportArgs),
 }
 
@@ -36,10 +39,13 @@ pub struct ReportArgs {
     /// What a row is: scope, resource, consumer, label:KEY, day or month; may be given several times
     #[arg(long, value_name = "GROUP", default_value = "scope")]
     by: Vec<String>,
+    /// Count only the use with this label, such as model=large; may be given several times
+    #[arg(long = "label", value_name = "KEY=VALUE", value_parser = values::label)]
+    labels: Vec<(String, String)>,
     /// The time zone of days, months and dates, such as Asia/Tokyo [default: UTC]
     #[arg(long, value_name = "ZONE", value_parser = values::wanted)]
     tz: Option<String>,
-    /// Show credit payments and, by resource, quantities and unit prices; several groups, day or month imply it
+    /// Show credit payments and, by resource, unit prices; several groups, day or month imply it
     #[arg(long)]
     itemize: bool,
     /// Write the rows as CSV; the total and the projection go to standard error
@@ -69,7 +75,7 @@ impl FromStr for Edge {
 
 impl CostCommand {
     pub(crate) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self::Report(ReportArgs { scope, from, until, by, tz, itemize, csv, read }) = self;
+        let Self::Report(ReportArgs { scope, from, until, by, labels, tz, itemize, csv, read }) = self;
         let now_ms = context.now_ms();
         let edge = |edge: Option<Edge>| match edge {
             Some(Edge { date: Some(date), .. }) if tz.is_some() => (0, date.to_string()),
@@ -78,8 +84,17 @@ impl CostCommand {
         };
         let ((from_ms, from_date), (to_ms, to_date)) = (edge(from), edge(until));
         let tz = tz.unwrap_or_default();
-        let mut message =
-            v1::GetCostReportRequest { scope, from_ms, to_ms, tz, from_date, to_date, ..Default::default() };
+        let labels = values::labels(labels).map_err(Failure::Usage)?;
+        let mut message = v1::GetCostReportRequest {
+            scope,
+            from_ms,
+            to_ms,
+            tz,
+            from_date,
+            to_date,
+            labels,
+            ..Default::default()
+        };
         let by: Vec<_> = by.iter().map(|group| lowercase(group)).collect();
         let client = read.client(context);
         let (report, sheet) = if itemize || by.len() > 1 || ["day", "month"].contains(&&*by[0]) {
@@ -98,8 +113,9 @@ impl CostCommand {
             context.output.note(&summary(&report));
             return Ok(());
         }
+        let headers: Vec<_> = sheet.headers.iter().map(String::as_str).collect();
         context.output.show(&report, |report| {
-            read.told(&format!("{}\n{}", table(&sheet.headers, sheet.rows), summary(report)), report.revision)
+            read.told(&format!("{}\n{}", table(&headers, sheet.rows), summary(report)), report.revision)
         })?;
         Ok(())
     }
@@ -134,50 +150,9 @@ async fn whole_invoice(
             .ok_or_else(|| io::Error::other("the node sent a cost that is no number"))
     };
     let (total, credits_paid) = (sum(|line| &line.cost)?, sum(|line| &line.credits_paid)?);
-    Ok(v1::GetCostReportResponse { total, credits_paid, omitted_cost: None, ..whole })
-}
-
-/// The cells of a report. The rows add up to its total, and the header of a number starts with `#`.
-struct Sheet<'a> {
-    headers: Vec<&'a str>,
-    rows: Vec<Vec<String>>,
-}
-
-fn name(group: &str) -> String {
-    if group.is_empty() { "(none)" } else { group }.to_owned()
-}
-
-impl<'a> Sheet<'a> {
-    fn ranking(by: &'a str, report: &v1::GetCostReportResponse) -> Self {
-        let rest = report.omitted_cost.iter().map(|cost| vec!["(others)".to_owned(), cost.clone()]);
-        let rows = report.rows.iter().map(|row| vec![name(&row.group), row.cost.clone()]).chain(rest);
-        Self { headers: vec![by, "#cost_usd"], rows: rows.collect() }
-    }
-
-    fn invoice(by: &'a [String], report: &v1::GetCostReportResponse) -> Self {
-        let hidden = if by.iter().any(|group| group == "resource") { 0 } else { 2 };
-        let figures = ["#quantity", "#unit_price", "#cost_usd", "#credits_paid"].into_iter().skip(hidden);
-        let rows = report.lines.iter().map(|line| {
-            let figures =
-                [line.quantity(), line.unit_price(), &line.cost, &line.credits_paid].map(str::to_owned);
-            line.groups.iter().map(|group| name(group)).chain(figures.into_iter().skip(hidden)).collect()
-        });
-        Self { headers: by.iter().map(String::as_str).chain(figures).collect(), rows: rows.collect() }
-    }
-
-    fn csv(self) -> io::Result<Vec<u8>> {
-        let mut writer = csv::Writer::from_writer(Vec::new());
-        writer.write_record(self.headers.iter().map(|header| header.trim_start_matches('#')))?;
-        for mut row in self.rows {
-            for (cell, header) in row.iter_mut().zip(&self.headers) {
-                if !header.starts_with('#') {
-                    *cell = quorate_describe::escape::csv_cell(cell);
-                }
-            }
-            writer.write_record(row)?;
-        }
-        writer.into_inner().map_err(csv::IntoInnerError::into_error)
-    }
+    let reported_cost =
+        Some(sum(|line| line.reported_cost.as_deref().unwrap_or("0"))?).filter(|cost| cost != "0");
+    Ok(v1::GetCostReportResponse { total, credits_paid, reported_cost, omitted_cost: None, ..whole })
 }
 
 fn summary(report: &v1::GetCostReportResponse) -> String {
@@ -187,6 +162,16 @@ fn summary(report: &v1::GetCostReportResponse) -> String {
             text.extend((time > 0).then(|| format!(" {word} {}", utc(time))));
         }
         text.push_str(&format!("\ncredits paid: {}", report.credits_paid));
+    }
+    if let Some(cost) = &report.reported_cost {
+        text.push_str(&format!("\nreported cost: {cost}"));
+    }
+    if report.labels_expired_until_ms > 0 {
+        text.push_str(&format!(
+            "\nwarning: a label of this report is kept only from {} on, so earlier use counts as if it lacked the label; \
+             to keep a label permanently, add it to costs.keep_labels",
+            utc(report.labels_expired_until_ms)
+        ));
     }
     if report.approximate_until_ms > 0 {
         text.push_str(&format!(
