@@ -35,6 +35,20 @@ async fn a_report_has_the_tokens_calls_and_reported_cost_of_paid_and_free_models
     assert_eq!(csv(&shell, "o --label model=free").await[1..], ["o/b,0,2,40,7"]);
     assert_eq!(csv(&shell, "o --label model=free --label team=ml").await.len(), 1);
     assert_eq!(csv(&shell, "o --label team=").await.len(), 3);
+
+    // These calls pay list prices, and the first one creates its scope.
+    let commands = [
+        "scope create list",
+        "quota set list input_tokens unlimited",
+        "price set input_tokens 0.01 --scope list",
+        "rule put users --scope list --path * --template enterprise --auto-create 5",
+        "consume list/ada:input_tokens=100 --cost 7e-1",
+        "reserve list/ada:input_tokens=900 --cost 5 --key listed",
+        "commit --hold-key listed --actual list/ada:input_tokens=200 --cost 1.5",
+        "consume list/ada:input_tokens=1",
+    ];
+    run_all(&shell, &commands).await;
+    assert_eq!(csv(&shell, "list").await[1..], ["list/ada,3.01,3,2.2,301"]);
     shell.failure("cost report o --label model=a --label model=b", 2, &["model"]).await;
 }
 

@@ -251,6 +251,8 @@ scenario("the report shows free use, and who spent most on one model", {}, async
   await sees(card(page, "Report"), "ada");
   const report = "quorate cost report llm --by day --by scope --by resource --label model=large --csv";
   assert.equal((await saved(page, "Report CSV")).text, await node.shell(report));
+  await field(page, "Only labels").fill("model=");
+  await sees(card(page, "Report"), "Nothing was used");
   await field(page, "Only labels").fill("large");
   await sees(page.locator("main"), "Write each label as key=value");
 });

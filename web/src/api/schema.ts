@@ -795,6 +795,11 @@ export interface components {
       unit_price?: string;
       cost: string;
       credits_paid: string;
+      calls: number;
+      quantities: {
+        [key: string]: string;
+      };
+      reported_cost?: string;
     };
     CostProjection: {
       start?: string;
@@ -810,6 +815,11 @@ export interface components {
     CostRow: {
       group: string;
       cost: string;
+      calls: number;
+      quantities: {
+        [key: string]: string;
+      };
+      reported_cost?: string;
     };
     CostStarted: {
       hold_id: number;
@@ -1311,6 +1321,9 @@ export interface components {
       credits_paid: string;
       next_page_token: string;
       approximate_until?: string;
+      labels_expired_until?: string;
+      reported_cost?: string;
+      migrated_until?: string;
     };
     GetDenialsResponse: {
       denials: components["schemas"]["DenialCount"][];

@@ -1,11 +1,11 @@
 export type Params = Record<string, string | number | boolean | readonly string[] | undefined>;
 
-/** "?a=1&b=2", or "". Empty and false values are left out, and a list repeats its name. */
+/** "?a=1&b=2", or "". Empty and false values are left out, except in a map such as `labels[a]`. A list repeats its name. */
 export function queryString(params: Params): string {
   const pairs = Object.entries(params).flatMap(([name, value]) =>
     [value]
       .flat()
-      .filter((item) => item !== undefined && item !== "" && item !== false)
+      .filter((item) => item !== undefined && (item !== "" || name.endsWith("]")) && item !== false)
       .map((item) => `${encodeURIComponent(name)}=${encodeURIComponent(String(item)).replaceAll("%2F", "/")}`),
   );
   return pairs.length > 0 ? `?${pairs.join("&")}` : "";

@@ -35,7 +35,7 @@ usage 3 9e19ada6489d14c6
 history 4 3f510700e95fbdde
 holders 3 991209bbf4ed2777
 denials 1 23fa932902edc09d
-costs 1 867e4833aac1b37c
+costs 1 036150ec6a9efa27
 ";
 
 #[tokio::test]

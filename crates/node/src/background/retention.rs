@@ -191,6 +191,14 @@ impl Compactor {
         {
             return Ok(());
         }
+        // After a rollback, the previous release makes its cost reports from these events.
+        if self.context.replica.version() < projection::costs::SOLE_FORMAT_SINCE {
+            static WARNING: std::sync::Once = std::sync::Once::new();
+            WARNING.call_once(|| {
+                tracing::warn!("old events stay on the disk until you run: quorate cluster upgrade")
+            });
+            return Ok(());
+        }
         let store = self.context.replica.store();
         for projection in projection::all() {
             // Otherwise they write when much has come together, which may be more than is kept.
@@ -230,14 +238,6 @@ impl Compactor {
             return Ok(());
         }
         if projection::least_revision(&**store)? < horizon {
-            static WARNING: std::sync::Once = std::sync::Once::new();
-            if self.context.replica.version() < quorate_store::ADDITIONS_SINCE {
-                WARNING.call_once(|| {
-                    tracing::warn!(
-                        "old events stay on the disk for a rollback, until you run: quorate cluster upgrade"
-                    );
-                });
-            }
             return Ok(());
         }
         let mut batch = Batch::default();

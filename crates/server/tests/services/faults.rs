@@ -5,7 +5,7 @@ use std::sync::Mutex;
 
 use bytes::Bytes;
 use quorate_store::{
-    Batch, Done, Durability, Health, LogStore, Medium, Op, Opened, Read, Received, Snapshot, SnapshotFile,
+    Batch, Done, Durability, Health, LogStore, Medium, Opened, Read, Received, Snapshot, SnapshotFile,
     SnapshotReceiver, Space, StateStore, StoreError, StoreFuture, VisitAll,
 };
 

@@ -51,7 +51,11 @@ export function CostPage() {
       {!labels ? (
         <Empty>Write each label as key=value, with commas between them.</Empty>
       ) : scope ? (
-        <Report scope={scope} group={by !== "label" ? by : label ? `label:${label}` : "scope"} span={{ ...range(), ...labels }} />
+        <Report
+          scope={scope}
+          group={by !== "label" ? by : label ? `label:${label}` : "scope"}
+          span={{ ...range(), ...labels }}
+        />
       ) : (
         <Loaded query={roots.query}>{() => <Empty>There is no scope yet.</Empty>}</Loaded>
       )}
@@ -67,7 +71,11 @@ function usageColumns(rows: CostRow[], isByResource: boolean): UsageColumn[] {
     ? [{ title: "Quantity", figure: (row) => Object.values(row.quantities)[0] }]
     : resourcesOf(rows).map((resource) => ({ title: resource, figure: (row) => row.quantities[resource] ?? "0" }));
   const reported: UsageColumn = { title: "Reported cost", figure: (row) => row.reported_cost ?? "0", isMoney: true };
-  return [...(hasReportedCost(rows) ? [reported] : []), { title: "Calls", figure: (row) => String(row.calls) }, ...quantities];
+  return [
+    ...(hasReportedCost(rows) ? [reported] : []),
+    { title: "Calls", figure: (row) => String(row.calls) },
+    ...quantities,
+  ];
 }
 
 function Report({ scope, group, span }: { scope: string; group: string; span: Range }) {
@@ -84,7 +92,7 @@ function Report({ scope, group, span }: { scope: string; group: string; span: Ra
   };
   return (
     <Loaded query={report}>
-      {({ rows, total, omitted_cost, period, labels_expired_until }) => (
+      {({ rows, total, omitted_cost, period, labels_expired_until, migrated_until }) => (
         <>
           {period && <Projection period={period} />}
           {rows.length > 0 && <OverTime scope={scope} span={span} />}
@@ -111,16 +119,26 @@ function Report({ scope, group, span }: { scope: string; group: string; span: Ra
             ) : (
               <Table sort={sort} columns={[words(group), ">Cost", ...usage.map(({ title }) => `>${title}`), "Share"]}>
                 {sort.apply(rows.slice(0, MAX_ROWS)).map((row) => (
-                  <Row key={row.group} row={row} usage={usage} total={total} isLink={group === "scope" && row.group !== scope} />
+                  <Row
+                    key={row.group}
+                    row={row}
+                    usage={usage}
+                    total={total}
+                    isLink={group === "scope" && row.group !== scope}
+                  />
                 ))}
               </Table>
             )}
             {(rows.length > MAX_ROWS || omitted_cost) && (
               <Empty>These are the {MAX_ROWS} largest. The total counts all.</Empty>
             )}
+            {migrated_until && (
+              <Empty>Calls, free use and reported cost are counted only from {dateTime(migrated_until)} on.</Empty>
+            )}
             {labels_expired_until && (
               <Empty>
-                A label of this report is kept only from {dateTime(labels_expired_until)} on. Earlier use counts as if it lacked the label.
+                A label of this report is kept only from {dateTime(labels_expired_until)} on. Earlier use counts as if
+                it lacked the label.
               </Empty>
             )}
           </Card>

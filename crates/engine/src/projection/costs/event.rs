@@ -9,6 +9,10 @@ use super::Labels;
 
 #[derive(Message)]
 pub(super) struct CostEvent {
+    #[prost(bytes = "vec", tag = "5")]
+    pub request_id: Vec<u8>,
+    #[prost(message, tag = "11")]
+    pub command: Option<Command>,
     #[prost(message, tag = "34")]
     pub reserved: Option<Reserved>,
     #[prost(message, required, tag = "60")]
@@ -21,6 +25,41 @@ pub(super) struct CostEvent {
     refunded: Option<Spend>,
     #[prost(message, tag = "105")]
     accrued: Option<v1::Accrued>,
+}
+
+#[derive(Message)]
+pub(super) struct Command {
+    #[prost(message, tag = "16")]
+    reserve: Option<Reserve>,
+    #[prost(message, tag = "17")]
+    commit: Option<Commit>,
+    #[prost(message, tag = "100")]
+    consume: Option<Consume>,
+}
+
+#[derive(Message)]
+struct Reserve {
+    #[prost(string, tag = "19")]
+    cost: String,
+}
+
+#[derive(Message)]
+struct Commit {
+    #[prost(string, tag = "11")]
+    cost: String,
+}
+
+#[derive(Message)]
+struct Consume {
+    #[prost(string, tag = "10")]
+    cost: String,
+}
+
+impl Command {
+    pub(super) fn into_cost(self) -> String {
+        let of_spend = self.commit.map(|commit| commit.cost).or(self.consume.map(|consume| consume.cost));
+        of_spend.or(self.reserve.map(|reserve| reserve.cost)).unwrap_or_default()
+    }
 }
 
 #[derive(Message)]
@@ -87,10 +126,16 @@ impl CostEvent {
         hold.filter(|_| own.is_empty()).map_or(own, |hold| &hold.labels)
     }
 
-    /// Its own reported cost, or else that of its hold, which a commit without actual use pays.
-    pub(super) fn reported_cost<'a>(&'a self, hold: Option<&'a CostHold>) -> &'a str {
-        let own = &self.itemization.reported.base;
-        hold.filter(|_| own.is_empty()).map_or(own, |hold| &hold.reported_cost)
+    /// A call that pays list prices has its reported cost only in its command. A commit without actual use pays the reported
+    /// cost of its hold.
+    pub(super) fn reported_cost<'a>(
+        &'a self,
+        (request_id, stated): &'a (Vec<u8>, String),
+        hold: Option<&'a CostHold>,
+    ) -> &'a str {
+        let of_command = (*request_id == self.request_id).then_some(stated);
+        let all = [Some(&self.itemization.reported.base), of_command, hold.map(|hold| &hold.reported_cost)];
+        all.into_iter().flatten().find(|cost| !cost.is_empty()).map_or("", String::as_str)
     }
 
     /// The time at which reports date its cost.

@@ -118,6 +118,14 @@ impl Census {
             if views.get(&value_key)?.is_none() {
                 *count =
                     if *count < MANY_VALUES + VALUES_PER_SCOPE * scopes { *count + 1 } else { UNCOUNTED };
+                if *count == UNCOUNTED {
+                    let label = if name == CONSUMER { "consumer" } else { name };
+                    tracing::warn!(
+                        label,
+                        "this label has so many values that cost reports keep them only as long as the events; to keep \
+                         them permanently, add the label to costs.keep_labels"
+                    );
+                }
                 self.unwritten.insert(value_key, Vec::new());
                 self.unwritten.insert(label_key(LABEL_COUNTS), count.to_be_bytes().into());
             }

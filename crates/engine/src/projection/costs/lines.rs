@@ -105,11 +105,9 @@ impl<'a> Accounts<'a> {
         }
         self.itemize(event, &mut lines)?;
         self.count_calls(event, &mut lines);
-        if let Some((_, figures)) = lines
-            .iter_mut()
-            .find(|((_, article), figures)| *article == Article::Direct && !figures.calls.is_zero())
-        {
-            figures.reported_cost = amount(reported_cost)?.into();
+        // A call that reports its cost has lines of one scope.
+        if let Some(&(path, _)) = lines.keys().find(|(_, article)| *article == Article::AllCalls) {
+            lines.entry((path, Article::Direct)).or_default().reported_cost = amount(reported_cost)?.into();
         }
         Ok(lines)
     }

@@ -11,7 +11,7 @@
 //! | 4 | `UpkeepCursor`, whose revision is that of the paths under 3 |
 //!
 //! The sums are placed in the tree as it is at the migration, as reports of those formats showed them. The source stays until
-//! the cluster is at [`FINAL_SINCE`], because a node of the previous release may still get this store.
+//! the cluster is at [`SOLE_FORMAT_SINCE`], because a node of the previous release may still get this store.
 
 use std::collections::{BTreeMap, HashMap};
 
@@ -28,16 +28,14 @@ use quorate_store::Batch;
 use super::labels::{Cardinality, Label};
 use super::periods::Expired;
 use super::{
-    ABOUT, Article, CONSUMER, Costs, EXPIRED, Figures, LabelSettings, WHAT, ancestors, budgets_of, figures,
-    lines, number_in, parent,
+    ABOUT, Article, CONSUMER, Costs, EXPIRED, Figures, LabelSettings, MIGRATED, SOLE_FORMAT_SINCE, WHAT,
+    ancestors, budgets_of, figures, lines, number_in, parent,
 };
 use crate::projection::upkeep::Page;
 use crate::projection::views::{ViewBatch, Views};
 use crate::projection::{About, Journal, Projection as _, ProjectionError};
 
 pub(in crate::projection) const SOURCE: About = About { number: 0x15, version: 1, ..ABOUT };
-
-const FINAL_SINCE: Version = 17;
 
 const UNINDEXED: u8 = 0;
 const MOVES: u8 = 1;
@@ -50,7 +48,7 @@ pub(super) fn remove_source(
     batch: &mut ViewBatch<'_>,
     version: Version,
 ) -> Result<(), ProjectionError> {
-    if version >= FINAL_SINCE && views.of(SOURCE).revision()?.is_some() {
+    if version >= SOLE_FORMAT_SINCE && views.of(SOURCE).revision()?.is_some() {
         batch.of(SOURCE).clear();
     }
     Ok(())
@@ -163,6 +161,8 @@ pub struct Migration {
     moves: Moves,
     /// The revision of the paths in the source's index.
     indexed_at: Revision,
+    /// The minute after the last sum that was taken over.
+    end_minute: u64,
 }
 
 impl Migration {
@@ -174,6 +174,7 @@ impl Migration {
             scopes: HashMap::new(),
             moves: Moves::default(),
             indexed_at: 0,
+            end_minute: 0,
         }
     }
 
@@ -189,6 +190,7 @@ impl Migration {
                 let page = Page::read(&source, &next_key, &[CURSOR])?;
                 page.records.iter().try_for_each(|(key, value)| self.take_record(&views, key, value))?;
                 self.costs.write(&views, &mut part)?;
+                part.put(&[MIGRATED], self.end_minute.to_be_bytes().to_vec());
                 if page.next.is_empty() { Stage::Done } else { Stage::Sums { next_key: page.next } }
             }
             Stage::Done => Stage::Done,
@@ -272,6 +274,7 @@ impl Migration {
         let Some(path) = self.moves.follow(sum.scope, paths_at) else { return Ok(()) };
         let lineage: Vec<_> = ancestors(&path).map_while(|path| self.scopes.get(path).copied()).collect();
         let Some(&tree) = lineage.first() else { return Ok(()) };
+        self.end_minute = self.end_minute.max(minute + 1);
         let Costs { placements, census, increments, .. } = &mut self.costs;
         placements.note(views, 0, &path, &lineage)?;
 

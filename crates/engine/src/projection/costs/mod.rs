@@ -15,7 +15,8 @@
 //! | 7; root, 8 bytes; label | the number of its values, 8 bytes |
 //! | 8; root, 8 bytes; label; 0; value | nothing |
 //! | 9 | `UpkeepCursor`: how far the sums have expired |
-//! | 10; budget, 8 bytes | 1 for `cost_usd`, or else 0 |
+//! | 10 | the minute after the last migrated sum, 8 bytes |
+//! | 11; budget, 8 bytes | 1 for `cost_usd`, or else 0 |
 
 mod budgets;
 mod event;
@@ -35,6 +36,7 @@ use prost::Message as _;
 use quorate_base::planted::{Bug, planted};
 use quorate_codec::Corrupt;
 use quorate_codec::event::stored::Happened;
+use quorate_ledger::value::version::Version;
 use quorate_ledger::{HoldId, LogTime, Revision, ScopeId};
 use quorate_proto::storage::v1::{CostHold, UpkeepCursor};
 use quorate_proto::v1;
@@ -69,6 +71,9 @@ pub const ABOUT: About = About {
 /// The milliseconds that are summed together.
 pub const MINUTE: LogTime = 60_000;
 
+/// From this cluster version on, no node can need the sums in the format of the previous release.
+pub const SOLE_FORMAT_SINCE: Version = 17;
+
 const WHAT: &str = "a record of costs";
 
 const UNIQUE_SUMS: u8 = 4;
@@ -77,7 +82,8 @@ const PLACEMENTS: u8 = 6;
 const LABEL_COUNTS: u8 = 7;
 const LABEL_VALUES: u8 = 8;
 const EXPIRED: u8 = 9;
-const BUDGETS: u8 = 10;
+const MIGRATED: u8 = 10;
+const BUDGETS: u8 = 11;
 
 type Labels = BTreeMap<String, String>;
 
@@ -122,6 +128,8 @@ pub struct Costs {
     placements: Placements,
     census: Census,
     increments: Increments,
+    /// The id of a request and the cost that it reported, for its later events. Only the first has the command.
+    stated_cost: (Vec<u8>, String),
 }
 
 impl Costs {
@@ -138,10 +146,14 @@ impl Costs {
         consumer: Option<&[u8]>,
     ) -> Result<(), ProjectionError> {
         let budgets = || event.touched.iter().filter(|touched| self.budgets.contains(touched.resource));
-        if budgets().next().is_none() {
+        // A spend may begin with the event that creates its scope.
+        if consumer.is_some() && budgets().next().is_none() {
             return Ok(());
         }
         let mut message = CostEvent::decode(event.bytes).map_err(|error| Corrupt::new(WHAT, error))?;
+        if let Some(command) = message.command.take() {
+            self.stated_cost = (message.request_id.clone(), command.into_cost());
+        }
         let mut hold = hold;
         if let Some(reserved) = message.reserved.take()
             && reserved.lines.iter().any(|line| self.budgets.contains(line.resource_id))
@@ -153,9 +165,9 @@ impl Costs {
         if !message.moves_cost() && budgets().all(|touched| touched.used_change.is_zero()) {
             return Ok(());
         }
-        let Self { budgets, holds, placements, census, increments } = self;
+        let Self { budgets, holds, placements, census, increments, stated_cost } = self;
         let hold = hold.and_then(|id| holds.get(id));
-        let (labels, reported_cost) = (message.labels(hold), message.reported_cost(hold));
+        let (labels, reported_cost) = (message.labels(hold), message.reported_cost(stated_cost, hold));
         let accounts = Accounts::of(event.touched, budgets)?;
         let spent = if consumer.is_some() { accounts.spent(&message, reported_cost)? } else { Lines::new() };
         let consumer = String::from_utf8_lossy(consumer.unwrap_or_default());

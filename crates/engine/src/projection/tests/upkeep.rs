@@ -86,12 +86,13 @@ fn only_the_records_of_removed_events_are_rolled_up_and_pruned() {
             [(NOW + DAY, NOW + 2 * DAY), (NOW + 4 * DAY + HOUR, NOW + 5 * DAY - HOUR / 4), (0, u64::MAX)];
         let roots = [100, 512, 900].map(|size| Tree::open(&*source.store).unwrap().root(size).unwrap());
 
-        let state = source.state.lock().unwrap();
-
-        let subject = Subject::Quota(
-            state.scope_at(&Path::parse("acme").unwrap()).unwrap().id,
-            state.resource_id(&ledger::Name::parse("cost_usd").unwrap()).unwrap(),
-        );
+        let subject = {
+            let state = source.state.lock().unwrap();
+            Subject::Quota(
+                state.scope_at(&Path::parse("acme").unwrap()).unwrap().id,
+                state.resource_id(&ledger::Name::parse("cost_usd").unwrap()).unwrap(),
+            )
+        };
         let newest = history::revisions(&*source.store, &subject, None, true, None, 20).unwrap();
         (
             spans.map(|span| {

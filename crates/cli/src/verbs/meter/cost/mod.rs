@@ -166,6 +166,12 @@ fn summary(report: &v1::GetCostReportResponse) -> String {
     if let Some(cost) = &report.reported_cost {
         text.push_str(&format!("\nreported cost: {cost}"));
     }
+    if report.migrated_until_ms > 0 {
+        text.push_str(&format!(
+            "\nwarning: calls, free use and reported cost are counted only from {} on; the cost is complete",
+            utc(report.migrated_until_ms)
+        ));
+    }
     if report.labels_expired_until_ms > 0 {
         text.push_str(&format!(
             "\nwarning: a label of this report is kept only from {} on, so earlier use counts as if it lacked the label; \

@@ -54,7 +54,7 @@ fn reported_cost(figures: &Figures) -> Option<String> {
 fn ranking(mut all: Vec<(Key<String>, Row)>, names: &Names<'_>) -> v1::GetCostReportResponse {
     // A ranking does not show the payments of credits.
     all.retain(|(_, row)| !Figures { credits_paid: Sum::ZERO, ..row.figures }.is_zero());
-    all.sort_by_key(|(_, row)| Reverse((row.figures.cost, row.figures.calls)));
+    all.sort_by_key(|(_, row)| Reverse((row.figures.cost, row.figures.calls, row.figures.quantity)));
     let message = |((groups, _), row): &(Key<String>, Row)| v1::CostRow {
         group: groups.concat(),
         cost: row.figures.cost.to_string(),
@@ -136,6 +136,7 @@ impl Service {
                 period: Some(period.project(store)?),
                 approximate_until_ms: tally.approximate_until,
                 labels_expired_until_ms: tally.labels_expired_until,
+                migrated_until_ms: Some(report.migrated_until()?).filter(|until| from < *until).unwrap_or(0),
                 ..content
             })
         };
