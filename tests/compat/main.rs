@@ -1,6 +1,7 @@
-//! Data that a release stored opens whole (`format-N/`, `killed-16/`), and the documented interfaces of the last release still work
+//! Data that a release stored opens whole (`format-N/`, `killed-16/`, `compacted-16/`), and the documented interfaces of the last release still work
 //! (`baseline/`, `client/`). `tests/cluster/upgrade.rs` runs that release's nodes beside ours.
 
+mod compacted;
 mod data;
 mod dependencies;
 #[path = "../cluster/free_port.rs"]

@@ -5,7 +5,7 @@ use std::ops::Range;
 use std::sync::{Arc, Mutex};
 
 use bytes::Bytes;
-use quorate_store::{Batch, Durability, Received, SnapshotFile, Space};
+use quorate_store::{Batch, Durability, Op, Received, SnapshotFile, Space, counters};
 
 use crate::support::*;
 
@@ -26,6 +26,7 @@ contract! {
     an_acknowledged_append_is_there_after_reopening,
     after_one_failed_batch_every_later_one_fails,
     a_later_change_of_a_batch_wins,
+    counters_add_up_across_flushes_and_start_again_after_a_removal,
     a_batch_that_cannot_be_written_has_no_effect_at_all,
     a_scan_visits_a_range_in_order_until_told_to_stop,
     many_keys_are_read_as_each_of_them_is,
@@ -157,6 +158,32 @@ async fn many_keys_are_read_as_each_of_them_is(subject: Subject) {
         assert_eq!(state.get_all(Space::Views, &keys).unwrap(), each);
     }
     assert_eq!(state.get_all(Space::Views, &[]).unwrap(), []);
+}
+
+async fn counters_add_up_across_flushes_and_start_again_after_a_removal(subject: Subject) {
+    let counter = |amount: i32| {
+        let mut value = Vec::new();
+        let number = counters::Number { digits: amount.into(), scale: 0 };
+        counters::write_row(&mut value, b"calls", &[number; counters::COLUMNS]);
+        Bytes::from(value)
+    };
+    let additions =
+        |amount| Batch { ops: [1, 1, 2].map(|at| Op::Add(Space::Views, key(at), counter(amount))).into() };
+    let state = subject.open().state;
+    state.write(additions(5)).unwrap();
+    state.flush().await.unwrap();
+    let mut batch = Batch::default();
+    batch.delete_range(Space::Views, key(2), key(3));
+    state.write(batch).unwrap();
+    state.write(additions(-1)).unwrap();
+    let sums = || [1, 2].map(|at| state.get(Space::Views, &key(at)).unwrap().unwrap());
+    assert_eq!(sums(), [counter(8), counter(-1)]);
+
+    let mut resolved = additions(100);
+    resolved.resolve_additions(&*state).unwrap();
+    assert!(resolved.ops.iter().all(|op| matches!(op, Op::Put(..))));
+    state.write(resolved).unwrap();
+    assert_eq!(sums(), [counter(208), counter(99)]);
 }
 
 async fn a_scan_sees_one_moment_although_its_visitor_writes(subject: Subject) {
