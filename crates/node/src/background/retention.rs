@@ -195,7 +195,7 @@ impl Compactor {
         if self.context.replica.version() < projection::costs::SOLE_FORMAT_SINCE {
             static WARNING: std::sync::Once = std::sync::Once::new();
             WARNING.call_once(|| {
-                tracing::warn!("old events stay on the disk until you run: quorate cluster upgrade")
+                tracing::warn!("old events stay on the disk until you run: quorate cluster upgrade");
             });
             return Ok(());
         }

@@ -418,14 +418,15 @@ fn columns(sheet: &Sheet<'_>, notes: &mut Vec<Problem>) -> Result<Vec<(usize, &'
     unread.sort_unstable();
     let missing: Vec<_> =
         COLUMNS.into_iter().filter(|name| is_read(name) && known.iter().all(|it| it.1 != *name)).collect();
-    sheet.check_unread(&unread, |cell| doubt(cell, &missing))?;
+    // Such a heading is no misspelling of another column, as `Max run` might seem of `min_run`.
+    let is_unshared = |cell: &str| column(cell).is_some_and(|name| !is_read(name));
+    sheet.check_unread(&unread, |cell| if is_unshared(cell) { None } else { doubt(cell, &missing) })?;
     if let Some(name) = missing.iter().find(|name| is_required(name)) {
         let remedy = format!("it needs scope, resource and limit; name one with --column THEIRS={name}");
         return Err(sheet.at.problem(format!("the header has no column {name}: {remedy}")));
     }
     let ignored = unread.iter().map(|index| &sheet.header[*index]).map(|cell| {
-        let is_unshared = column(cell).is_some_and(|name| !is_read(name));
-        excerpt(cell) + if is_unshared { " (read only beside a column guarantee)" } else { "" }
+        excerpt(cell) + if is_unshared(cell) { " (read only beside a column guarantee)" } else { "" }
     });
     let ignored = ignored.collect::<Vec<_>>().join(", ");
     notes.extend((!ignored.is_empty()).then(|| sheet.at.problem(format!("ignored columns: {ignored}"))));

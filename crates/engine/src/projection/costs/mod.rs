@@ -254,7 +254,7 @@ impl Projection for Costs {
                 self.fold_event(views, event, None, Some(origin.consumer))?;
             }
             Happened::Changed(hold, origin) => {
-                self.fold_event(views, event, Some(*hold), Some(origin.consumer))?
+                self.fold_event(views, event, Some(*hold), Some(origin.consumer))?;
             }
             Happened::Closed(hold, origin) => {
                 self.fold_event(views, event, Some(*hold), Some(origin.consumer))?;

@@ -84,10 +84,13 @@ impl Increment {
     }
 }
 
-/// By minute and by whether their labels are unique, and then by the rest of the key.
+/// By what follows the period in the key.
+type ByKey = FxHashMap<Box<[u8]>, Increment>;
+
+/// By minute, and by whether the sums have the unique labels.
 #[derive(Default)]
 pub(super) struct Increments {
-    minutes: BTreeMap<(u64, bool), FxHashMap<Box<[u8]>, Increment>>,
+    minutes: BTreeMap<(u64, bool), ByKey>,
     count: usize,
 }
 

@@ -26,9 +26,8 @@ fn report(
     let mut rows = Rows::new();
     let query = Query { span, labels, by_child, next_cut: &|time| (time / DAY + 1) * DAY };
     let expired = Report::new(&*source.store, scope).scan(&query, &mut |entry| {
-        let row = rows
-            .entry((entry.child, entry.values.iter().map(|value| value.to_string()).collect()))
-            .or_default();
+        let row =
+            rows.entry((entry.child, entry.values.iter().map(ToString::to_string).collect())).or_default();
         for (article, figures) in entry.lines {
             row.0 += figures.cost.approximate();
             if *article == Article::AllCalls {
@@ -252,7 +251,7 @@ fn write_source(source: &Source) {
     part.put(&index_key(b"acme\x01old\x01x", &tags("a").encode_to_vec()), "1");
     part.put(&index_key(b"acme\x01ab\x01z", &tags("a").encode_to_vec()), "2");
     let packed = |model, cost: &str| storage::cost_pack::Sum {
-        tags: tags(model).encode_to_vec().into(),
+        tags: tags(model).encode_to_vec(),
         figures: cost.to_owned().into(),
     };
     part.put_message(
