@@ -63,7 +63,7 @@ def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Node
     ):
         assert text in output, output
     assert re.search(r"estimated by \S+ \(in (3 h 5|4 h)", output), output
-    assert re.search(r"pool/vision/bob +gpu_hours", output), output
+    assert re.search(r"(?m)calls +gpu_hours$(\n.*)*?\n.* pool/vision/bob .* 0\.\d*[1-9]\d*$", output), output
     # The sweep, the evaluation and the job under `run`.
     assert len(re.findall(r"preempted hold \d+ of \S+ for hold \d+, with notice until", output)) == 3, output
     held = [(hold["key"], hold["lines"][0]["held"]) for hold in holds(node)]
