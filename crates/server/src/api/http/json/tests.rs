@@ -89,10 +89,11 @@ fn these_are_the_points_in_time() {
     let names: BTreeSet<_> = times.map(|field| names::spelled(&field).to_owned()).collect();
     let expected = "acknowledge_by approximate_until asked_at at at_time before booked_at certificate_expires_at changed_at \
          clock closed_at created_at deadline due_at earliest_end earliest_start effective_at end end_time ends_at \
-         estimated_start expires_at fits_at from full_at last last_backup lifts_at link_expires_at log_time \
-         may_run_out_at moved_at notice_at notice_ends_at notice_starts_at oldest oldest_accepted period_ends_at \
-         previous_end previous_expires_at queued_at reopened_from request_time resets_at retry_at runs_out_at \
-         silenced_until since spent_at start start_time through time time_of_day to until used_at";
+         estimated_start expires_at fits_at from full_at labels_expired_until last last_backup lifts_at \
+         link_expires_at log_time may_run_out_at migrated_until moved_at notice_at notice_ends_at notice_starts_at \
+         oldest oldest_accepted period_ends_at previous_end previous_expires_at queued_at reopened_from request_time \
+         resets_at retry_at runs_out_at silenced_until since spent_at start start_time through time time_of_day to \
+         until used_at";
     assert_eq!(Vec::from_iter(names).join(" "), expected);
 }
 
