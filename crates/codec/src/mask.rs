@@ -77,7 +77,7 @@ pub(super) fn decode_patch(
         return Err(Malformed::new("policy.cap_changes", problem));
     }
     let mut fields = decode(what, paths, &mut message)?.unwrap_or_default();
-    if PolicyField::whole_mask().all(|(field, _)| fields.contains(&field)) {
+    if PolicyField::are_whole(&fields) {
         let given = given(&message);
         let newer = PolicyField::NEWER.into_iter().filter(|(_, name)| given.iter().any(|path| path == name));
         fields.extend(newer.map(|(field, _)| field));

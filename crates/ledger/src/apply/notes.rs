@@ -366,7 +366,7 @@ impl State {
         let text = match action {
             Action::ApplyTemplate(_) => differences::summary(Some(old), Some(new)),
             Action::SetQuota(it) => {
-                let patched = it.fields.as_deref().filter(|it| **it != PolicyField::each());
+                let patched = it.fields.as_deref().filter(|fields| !PolicyField::are_whole(fields));
                 differences::unnamed(old, new, patched).map(|(lost, hint)| format!("{verb} {lost}{hint}"))
             }
             _ => differences::unnamed(old, new, None).map(|(lost, _)| format!("{verb} {lost}")),

@@ -164,7 +164,7 @@ impl Policy {
         let mut timing = self.timing().clone();
         let mut pacing = self.pacing().clone();
         let from = new.terms();
-        let is_whole = PolicyField::whole_mask().all(|(field, _)| fields.contains(&field));
+        let is_whole = PolicyField::are_whole(fields);
         let newer = if is_whole { &PolicyField::NEWER[..] } else { &[] };
         for field in fields.iter().chain(newer.iter().map(|(field, _)| field)) {
             match field {
@@ -344,6 +344,11 @@ impl PolicyField {
             (Self::HalfLife, "half_life_ms"),
             (Self::AutoApprove, "auto_approve"),
         ])
+    }
+
+    /// Whether a mask replaces the whole policy.
+    pub fn are_whole(fields: &[Self]) -> bool {
+        Self::whole_mask().all(|(field, _)| fields.contains(&field))
     }
 
     pub fn single_cap(&self) -> Option<&CapName> {
