@@ -5,7 +5,7 @@ use std::sync::Arc;
 
 use super::{ChargeLine, Money, OldClaim, Size, Tariff};
 use crate::value::version::Version;
-use crate::value::{Sum, rules, set_entry};
+use crate::value::{Month, Sum, rules, set_entry};
 use crate::{HoldId, Labels, LogTime, Revision};
 
 /// Most lots of one scope and resource, and most claims of one line of a hold.
@@ -88,6 +88,25 @@ impl Lot {
             || self.line.merges_with(&later.line) && is_paid(&self.line) == is_paid(&later.line)
     }
 
+    pub(super) fn forget_ended_windows(&mut self, tariff: Tariff<'_>, now: LogTime) {
+        for posting in &mut self.line.postings {
+            let quota = tariff.tree.quota_at(posting.place);
+            posting.windows.retain(|window| quota.is_some_and(|quota| quota.is_running(*window, now)));
+        }
+    }
+
+    /// Whether the two can merge without moving a refund into another month, or past an earlier refund.
+    pub(super) fn is_continued_by(&self, later: &Self, tariff: Tariff<'_>) -> bool {
+        let month = |time| Month::at(time, None);
+        let is_one_month =
+            |line: &ChargeLine| [line.times.0, line.times.1].map(month) == [month(self.line.times.0); 2];
+        !self.has_served
+            && !later.has_served
+            && self.merges_with(later, tariff)
+            && is_one_month(&self.line)
+            && is_one_month(&later.line)
+    }
+
     pub(super) fn absorb(&mut self, later: Self) {
         let older = if later.unclaimed == later.line.size { self.unclaimed } else { Size::default() };
         self.unclaimed = later.unclaimed.plus(older);
@@ -136,10 +155,7 @@ impl Lots {
 
     /// Merges two lots that differ only in past windows, or else drops the oldest.
     pub(super) fn make_room(&mut self, tariff: Tariff<'_>, now: LogTime, version: Version) {
-        for posting in self.kept.iter_mut().flat_map(|lot| &mut lot.line.postings) {
-            let quota = tariff.tree.quota_at(posting.place);
-            posting.windows.retain(|window| quota.is_some_and(|quota| quota.is_running(*window, now)));
-        }
+        self.kept.iter_mut().for_each(|lot| lot.forget_ended_windows(tariff, now));
         if !(1..MAX_LOTS).any(|index| self.merge(index, tariff)) {
             self.drop_oldest(rules::OPEN_LOTS.holds_at(version));
         }

@@ -186,3 +186,5 @@ pub(crate) const COST_WAKES_WAITERS: Since = Since(17);
 pub(crate) const SMALL_VICTIMS: Since = Since(17);
 /// A scheduled cut of a guarantee cannot be cancelled while a booking needs it.
 pub(crate) const BOOKED_CUTS: Since = Since(17);
+/// The lots of a month merge once their windows have ended.
+pub(crate) const JOINED_LOTS: Since = Since(17);

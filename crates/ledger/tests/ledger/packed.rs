@@ -3,8 +3,11 @@
 use quorate_ledger::State;
 use quorate_ledger::money::{BookRow, OpenMonth, PackedLots};
 use quorate_ledger::state::Row;
+use quorate_ledger::value::version::NEWEST;
 
-use super::driver::Ledger;
+use super::driver::{Ledger, MINUTE_MS};
+
+const DAY_MS: u64 = 24 * 60 * MINUTE_MS;
 
 /// Each user has called each model.
 fn gateway(users: usize, models: usize) -> Ledger {
@@ -55,6 +58,51 @@ fn a_user_of_twenty_models_takes_little_memory() {
         allocation_counter::measure(|| loaded = State::from_rows(rows.clone()).ok()).bytes_current
     });
     assert!((1_000..3_500).contains(&((many - few) / 50)), "{few} and {many} bytes");
+}
+
+/// One user, who has called on each of so many days under a daily cap.
+fn aged_user(version: u32, days: usize) -> Ledger {
+    let mut ledger = gateway(1, 1);
+    ledger.grant(&format!("upgrade {version}"));
+    for _ in 0..days {
+        ledger.now += DAY_MS;
+        ledger.grant("consume acme/0@api_calls=1000 label.model=m0");
+    }
+    ledger
+}
+
+#[test]
+fn a_daily_cap_adds_a_lot_for_each_month_and_not_for_each_day() {
+    let bytes = |version, days| {
+        let rows: Vec<_> = aged_user(version, days).state.rows().collect();
+        let books = rows.iter().filter_map(|row| if let Row::Book(it) = row { Some(&**it) } else { None });
+        books
+            .filter(|row| matches!(row, BookRow::Lots(..)))
+            .filter_map(packed)
+            .map(<[u8]>::len)
+            .sum::<usize>()
+    };
+    let first_day = bytes(NEWEST, 0);
+    let lots = [bytes(NEWEST, 25), bytes(NEWEST, 45), bytes(16, 45)].map(|bytes| bytes / first_day);
+    assert!(lots[0] <= 2 && lots[1] <= 3 && lots[2] > 20, "{lots:?}");
+}
+
+#[test]
+fn a_refund_from_joined_lots_frees_the_month_and_only_its_own_day() {
+    let mut ledger = aged_user(NEWEST, 10);
+    ledger.grant("quota acme/0 cost_usd 6.117 period=month caps=1/day");
+    let fits = |ledger: &mut Ledger, amount| {
+        ledger.ask(&format!("consume acme/0@cost_usd={amount}")).verdict.is_ok()
+    };
+    // The month has used 5.617, and today 0.5.
+    ledger.grant("refund acme/0@api_calls=4000 spent=5d_ago");
+    assert!(!fits(&mut ledger, "0.51") && fits(&mut ledger, "0.5"));
+    for _ in 0..2 {
+        ledger.now += DAY_MS;
+        assert!(fits(&mut ledger, "1"));
+    }
+    ledger.now += DAY_MS;
+    assert!(!fits(&mut ledger, "0.01"));
 }
 
 #[test]

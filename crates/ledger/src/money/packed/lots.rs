@@ -7,7 +7,7 @@ use crate::money::{Billed, ChargeLine, Lost, Lot, Lots, MAX_LOTS, Posting, Size,
 use crate::outcome::Payer;
 use crate::tree::WindowId;
 use crate::value::version::Version;
-use crate::value::{Month, Sum};
+use crate::value::{Month, Sum, rules};
 use crate::{Labels, LogTime, Place, ResourceId, Revision, ScopeId};
 
 /// A [`Frame`].
@@ -184,16 +184,32 @@ impl PackedLots {
         self.0 = pack(&Frame { kept: entries.collect(), dropped, lost: lots.lost });
     }
 
-    /// Merges a charge into the last lot with its labels, or else starts a lot.
+    /// Merges a charge into the last lot with its labels, or else starts a lot. The lot that this supersedes joins the one
+    /// before it if only ended windows tell them apart: under a daily cap, a month has two lots and not thirty.
     pub(crate) fn add(&mut self, mut lot: Lot, tariff: Tariff<'_>, now: LogTime, version: Version) {
         let (place, labels) = (lot.line.place(), lot.line.labels.clone());
+        let joined;
         let mut frame: Frame<'_> = postcard::from_bytes(&self.0).expect(VALID);
-        if let Some(at) = frame.kept.iter().rposition(|it| it.key == labels.packed().as_bytes()) {
-            let mut earlier = unpack_lot(frame.kept[at].value, place, labels.clone()).expect(VALID);
-            if earlier.merges_with(&lot, tariff) {
-                earlier.absorb(lot);
-                lot = earlier;
+        let last_of = |entries: &[Entry<'_>]| {
+            let at = entries.iter().rposition(|it| it.key == labels.packed().as_bytes())?;
+            Some((at, unpack_lot(entries[at].value, place, labels.clone()).expect(VALID)))
+        };
+        if let Some((at, mut last)) = last_of(&frame.kept) {
+            if last.merges_with(&lot, tariff) {
+                last.absorb(lot);
+                lot = last;
                 frame.kept.remove(at);
+            } else if rules::JOINED_LOTS.holds_at(version)
+                && let Some((before, mut earlier)) = last_of(&frame.kept[..at])
+            {
+                earlier.forget_ended_windows(tariff, now);
+                last.forget_ended_windows(tariff, now);
+                if earlier.is_continued_by(&last, tariff) {
+                    earlier.absorb(last);
+                    joined = pack_lot(&earlier);
+                    frame.kept[at].value = &joined;
+                    frame.kept.remove(before);
+                }
             }
         }
         let lot = &pack_lot(&lot);
