@@ -1,5 +1,7 @@
 //! Which events a reader wants.
 
+use std::hash::{BuildHasher as _, BuildHasherDefault, DefaultHasher, Hash};
+
 use quorate_ledger::{Malformed, Name, Path};
 use quorate_proto::v1;
 use quorate_proto::v1::event::Body;
@@ -15,6 +17,40 @@ pub const KINDS: [&str; Body::FIELD_NAMES.len()] = Body::FIELD_NAMES;
 /// The kind of a body.
 pub fn kind(body: &Body) -> &'static str {
     body.field_name()
+}
+
+/// A key by which an event finds the filters that it may pass. It is a hash: a collision only costs a look at the filter.
+#[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
+pub struct Topic(u64);
+
+impl Topic {
+    const ANY: Self = Self(0);
+    const END_OF_WAIT: Self = Self(1);
+
+    fn of(name: impl Hash) -> Self {
+        Self(BuildHasherDefault::<DefaultHasher>::new().hash_one(name))
+    }
+
+    /// The topics of an event, with repeats. `None` stands for all: a move or a deletion takes unnamed scopes along.
+    pub fn all_of(event: &v1::Event) -> Option<Vec<Self>> {
+        if matches!(event.body, Some(Body::ScopeMoved(_) | Body::ScopeDeleted(_))) {
+            return None;
+        }
+        let mut topics = vec![Self::ANY];
+        topics.extend(ends_wait(event).then_some(Self::END_OF_WAIT));
+        names::any(event, |named| {
+            match named {
+                Named::Hold(id) => topics.push(Self::of(id)),
+                Named::Scope(path) => {
+                    let ancestors = path.match_indices('/').map(|(end, _)| &path[..end]);
+                    topics.extend(ancestors.chain([path]).map(Self::of));
+                }
+                Named::Resource(_) => {}
+            }
+            false
+        });
+        Some(topics)
+    }
 }
 
 /// What events must be to be wanted; the default wants all.
@@ -103,6 +139,16 @@ impl Filter {
     /// Whether nothing at or after a log time is wanted.
     pub fn is_past(&self, time_ms: u64) -> bool {
         self.to_ms != 0 && time_ms >= self.to_ms
+    }
+
+    /// A topic of every event that passes.
+    pub fn topic(&self) -> Topic {
+        match &self.scope {
+            _ if self.hold_id != 0 => Topic::of(self.hold_id),
+            _ if self.ends_wait => Topic::END_OF_WAIT,
+            Some(scope) => Topic::of(scope.as_str()),
+            None => Topic::ANY,
+        }
     }
 
     /// Whether every event passes.

@@ -4,6 +4,7 @@
 //! |---|---|
 //! | `tail` | the newest events, decoded once for all who watch |
 //! | `pump` | fills the tail and wakes who waits, so that the applying of entries has one listener |
+//! | `sleepers` | which watchers an event wakes |
 //! | `initial_snapshot` | the state with which a watch may begin |
 //! | `snapshot_pool` | which state that is: never many at a time |
 //! | `watcher` | one reader: a place in the stream, and what to say next |
@@ -14,6 +15,7 @@
 
 mod initial_snapshot;
 pub(super) mod pump;
+mod sleepers;
 mod snapshot_pool;
 mod tail;
 mod watcher;
@@ -23,9 +25,8 @@ use std::time::Duration;
 
 use quorate_codec::event::filter::Filter;
 use quorate_engine::replica::events::OpenBlock;
-use quorate_ledger::{LogTime, Revision};
+use quorate_ledger::Revision;
 use quorate_proto::v1;
-use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
 use self::initial_snapshot::InitialSnapshot;
@@ -90,7 +91,6 @@ pub(super) struct Watches {
     context: Arc<Context>,
     reads: Arc<ReadPath>,
     tail: Mutex<Tail>,
-    head: watch::Sender<Head>,
     /// Whoever reads pages from the disk takes turns: a page takes a thread of the runtime for some
     /// milliseconds, and Raft needs the others.
     reading: tokio::sync::Mutex<OpenBlock>,
@@ -98,25 +98,15 @@ pub(super) struct Watches {
     given: tokio::sync::Mutex<SnapshotPool>,
 }
 
-/// How far watchers were told to look.
-#[derive(Debug, Clone, Copy)]
-struct Head {
-    revision: Revision,
-    /// What comes after that revision is not older.
-    time: LogTime,
-    /// Whether all watches are to end.
-    stopping: bool,
-}
-
 impl Watches {
     pub(super) fn new(context: Arc<Context>, reads: Arc<ReadPath>) -> Self {
         let progress = *context.progress.borrow();
-        let head = Head { revision: progress.revision, time: progress.time, stopping: false };
+        let mut tail = Tail::after(progress.revision);
+        tail.head.time = progress.time;
         Self {
             context,
             reads,
-            tail: Mutex::new(Tail::after(progress.revision)),
-            head: watch::Sender::new(head),
+            tail: Mutex::new(tail),
             reading: Default::default(),
             given: Default::default(),
         }
@@ -173,7 +163,7 @@ impl Watches {
 
     /// Ends all watches, and those that begin from now on.
     pub(super) fn stop(&self) {
-        self.head.send_modify(|head| head.stopping = true);
+        self.tail().stop();
     }
 
     /// The newest revision on this node.

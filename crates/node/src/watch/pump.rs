@@ -32,8 +32,12 @@ pub(crate) async fn run(watches: Weak<Watches>) {
             tracing::error!(%error, "watches end");
             return watches.stop();
         }
+        let is_watched = watches.tail().is_watched();
         drop(watches);
-        sleep(PAUSE).await;
+        // A timer costs the node a wake-up.
+        if is_watched {
+            sleep(PAUSE).await;
+        }
         if progress.changed().await.is_err() {
             return;
         }
@@ -48,12 +52,8 @@ impl Watches {
         while let Some(from) = wanted.filter(|from| *from <= head) {
             wanted = self.read_into_tail(from, head).await?;
         }
-        self.head.send_if_modified(|told| {
-            let is_news = told.revision < head;
-            told.revision = told.revision.max(head);
-            told.time = told.time.max(progress.time);
-            is_news
-        });
+        let told = &mut self.tail().head;
+        (told.revision, told.time) = (told.revision.max(head), told.time.max(progress.time));
         Ok(())
     }
 

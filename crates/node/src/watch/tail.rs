@@ -7,8 +7,11 @@ use std::collections::VecDeque;
 use std::sync::Arc;
 
 use prost::Message as _;
-use quorate_ledger::Revision;
+use quorate_codec::event::filter::Topic;
+use quorate_ledger::{LogTime, Revision};
 use quorate_proto::v1;
+
+use super::sleepers::{Sleep, Sleepers};
 
 /// The most bytes of events, as they are encoded.
 const MAX_BYTES: usize = 8 << 20;
@@ -32,6 +35,18 @@ pub(super) struct Tail {
     next: Revision,
     /// How many watchers wait for it.
     near: usize,
+    sleepers: Sleepers,
+    pub(super) head: Head,
+}
+
+/// How far the pump has come.
+#[derive(Debug, Clone, Copy, Default)]
+pub(super) struct Head {
+    pub(super) revision: Revision,
+    /// What comes after that revision is not older.
+    pub(super) time: LogTime,
+    /// Whether all watches are to end.
+    pub(super) stopping: bool,
 }
 
 /// What a watcher finds.
@@ -46,7 +61,23 @@ pub(super) enum Found {
 impl Tail {
     /// Nothing yet, after a revision.
     pub(super) fn after(head: Revision) -> Self {
-        Self { events: VecDeque::new(), bytes: 0, next: head + 1, near: 0 }
+        let (next, head) = (head + 1, Head { revision: head, ..Head::default() });
+        Self { events: VecDeque::new(), bytes: 0, next, near: 0, sleepers: Sleepers::default(), head }
+    }
+
+    /// Lets a watcher that has seen a revision sleep, unless there is more to see.
+    pub(super) fn sleep(&mut self, seen: Revision, topic: Topic) -> Option<Sleep> {
+        (seen + 1 >= self.next && !self.head.stopping).then(|| self.sleepers.add(topic))
+    }
+
+    /// Ends a sleep, and returns the revision up to which no event had its topic.
+    pub(super) fn wake(&mut self, sleep: &Sleep) -> Revision {
+        self.sleepers.remove(sleep, self.next - 1)
+    }
+
+    pub(super) fn stop(&mut self) {
+        self.head.stopping = true;
+        self.sleepers.wake_all(self.next - 1);
     }
 
     /// Lets a watcher join that has seen everything up to a revision. Whether it could: it must have
@@ -55,6 +86,10 @@ impl Tail {
         let is_near = seen + 1 >= self.next;
         self.near += usize::from(is_near);
         is_near
+    }
+
+    pub(super) fn is_watched(&self) -> bool {
+        self.near > 0
     }
 
     /// A watcher that had joined is gone, or too far behind.
@@ -66,7 +101,7 @@ impl Tail {
     /// much came at once that most of it would be dropped again. Then this is empty.
     pub(super) fn wanted(&mut self, head: Revision) -> Option<Revision> {
         let news = (head + 1).saturating_sub(self.next);
-        if self.near > 0 && news <= MAX_EVENTS as u64 {
+        if self.is_watched() && news <= MAX_EVENTS as u64 {
             return Some(self.next);
         }
         self.skip(head);
@@ -75,6 +110,7 @@ impl Tail {
 
     /// Drops everything, and goes on after a head.
     pub(super) fn skip(&mut self, head: Revision) {
+        self.sleepers.wake_all(self.next - 1);
         self.events.clear();
         self.bytes = 0;
         self.next = self.next.max(head + 1);
@@ -85,6 +121,7 @@ impl Tail {
         for event in events {
             assert_eq!(event.revision, self.next, "events come in order, each once");
             self.next += 1;
+            self.sleepers.wake_for(&event);
             let bytes = event.encoded_len();
             self.bytes += bytes;
             self.events.push_back(Sized { event: Arc::new(event), bytes });
@@ -115,6 +152,10 @@ impl Tail {
 
 #[cfg(test)]
 mod tests {
+    use futures_util::FutureExt as _;
+    use quorate_codec::event::filter::Filter;
+    use quorate_proto::v1::event::Body;
+
     use super::*;
 
     fn events(revisions: std::ops::RangeInclusive<u64>, bytes: usize) -> Vec<v1::Event> {
@@ -142,6 +183,37 @@ mod tests {
         // It had read further than was told of.
         assert_eq!(found(&tail, 9, 10, 1_000), Some(vec![]));
         assert_eq!(found(&tail, 3, 10, 1_000), None);
+    }
+
+    #[test]
+    fn an_event_wakes_only_the_sleepers_that_it_may_concern() {
+        let topic = |scope: &str, hold_id| {
+            let filter = v1::EventFilter { scope: scope.into(), hold_id, ..Default::default() };
+            Filter::decode(Some(filter)).expect("a filter").topic()
+        };
+        let reserved = |revision, scope: &str| {
+            let lines = vec![v1::EventLine { scope: scope.into(), ..Default::default() }];
+            let body = Body::Reserved(v1::Reserved { hold_id: revision, lines, ..Default::default() });
+            v1::Event { revision, body: Some(body), ..Default::default() }
+        };
+        let mut tail = Tail::after(1);
+        let topics =
+            [topic("", 0), topic("a", 0), topic("a/b", 0), topic("", 4), topic("a/bc", 0), topic("", 9)];
+        let mut sleeps = topics.map(|topic| tail.sleep(1, topic).expect("it has seen all"));
+        tail.extend(vec![reserved(2, "x"), reserved(3, "a/c"), reserved(4, "a/b/c"), reserved(5, "a/b")]);
+        let woken = sleeps.each_mut().map(|sleep| sleep.woken().now_or_never().is_some());
+        assert_eq!(woken, [true, true, true, true, false, false]);
+        assert_eq!(sleeps.map(|sleep| tail.wake(&sleep)), [1, 2, 3, 3, 5, 5]);
+        assert!(tail.sleep(4, topics[4]).is_none(), "it has more to see");
+
+        let below = tail.sleep(5, topics[2]).expect("it has seen all");
+        let body = Body::ScopeDeleted(v1::ScopeDeleted { path: "a".into(), ..Default::default() });
+        tail.extend(vec![v1::Event { revision: 6, body: Some(body), ..Default::default() }]);
+        assert_eq!(tail.wake(&below), 5);
+
+        let quiet = tail.sleep(6, topics[4]).expect("it has seen all");
+        tail.skip(9);
+        assert_eq!(tail.wake(&quiet), 6, "it must read the skipped events from the disk");
     }
 
     #[test]

@@ -5,11 +5,11 @@ use std::sync::Arc;
 use quorate_codec::event;
 use quorate_ledger::{LogTime, Revision};
 use quorate_proto::v1;
-use tokio::sync::watch;
 use tokio::time::{Instant, timeout_at};
 
-use super::tail::Found;
-use super::{Head, InitialSnapshot, NoEvents, Wanted, Watches};
+use super::sleepers::Sleep;
+use super::tail::{Found, Head};
+use super::{InitialSnapshot, NoEvents, Wanted, Watches};
 use crate::Error;
 
 /// The most events of one message.
@@ -49,7 +49,8 @@ pub enum Item {
 pub struct Watcher {
     watches: Arc<Watches>,
     wanted: Wanted,
-    head: watch::Receiver<Head>,
+    /// Kept here, so that a call of `next` may be cancelled.
+    sleep: Option<Sleep>,
     /// Everything up to here has been looked at.
     seen: Revision,
     /// Log time of that, as far as it is known.
@@ -64,8 +65,16 @@ pub struct Watcher {
 
 impl Watcher {
     pub(super) fn new(watches: Arc<Watches>, seen: Revision, wanted: Wanted) -> Self {
-        let head = watches.head.subscribe();
-        Self { watches, wanted, head, seen, time: 0, joined: false, spoke: Instant::now(), opening: None }
+        Self {
+            watches,
+            wanted,
+            sleep: None,
+            seen,
+            time: 0,
+            joined: false,
+            spoke: Instant::now(),
+            opening: None,
+        }
     }
 
     /// A watcher that tells a state first, and then what came after it.
@@ -78,7 +87,7 @@ impl Watcher {
     /// Waits for the next thing to say. After an error there is nothing more.
     pub async fn next(&mut self) -> Result<Message, NoEvents> {
         loop {
-            let head = *self.head.borrow_and_update();
+            let head = self.wake();
             if head.stopping {
                 return Err(Error::unavailable("this node is stopping; go on at another one").into());
             }
@@ -90,18 +99,31 @@ impl Watcher {
                 return Ok(self.say(item));
             }
             let until = self.spoke + self.wanted.bookmark_interval;
-            let waited = if self.joined && self.seen >= head.revision {
-                self.time = self.time.max(head.time);
-                timeout_at(until, self.head.changed()).await
-            } else {
-                // Nothing of much was wanted: others shall run, and the reader hear of it in time.
-                tokio::task::yield_now().await;
-                Ok(Ok(()))
-            };
-            if waited.is_err() || Instant::now() >= until {
+            if Instant::now() >= until {
                 return Ok(self.say(Item::Bookmark(self.time)));
             }
+            if self.joined {
+                self.sleep = self.watches.tail().sleep(self.seen, self.wanted.filter.topic());
+            }
+            match &mut self.sleep {
+                // The next round says a bookmark after a timeout.
+                Some(sleep) => drop(timeout_at(until, sleep.woken()).await),
+                // Nothing of much was wanted: others shall run, and the reader hear of it in time.
+                None => tokio::task::yield_now().await,
+            }
         }
+    }
+
+    /// Passes over the events that came during a sleep and did not concern it.
+    fn wake(&mut self) -> Head {
+        let mut tail = self.watches.tail();
+        if let Some(sleep) = self.sleep.take() {
+            self.seen = self.seen.max(tail.wake(&sleep));
+        }
+        if self.joined && self.seen >= tail.head.revision {
+            self.time = self.time.max(tail.head.time);
+        }
+        tail.head
     }
 
     /// The next part of the state, or its end.
@@ -182,6 +204,7 @@ impl Watcher {
 
 impl Drop for Watcher {
     fn drop(&mut self) {
+        self.wake();
         if self.joined {
             self.watches.tail().leave();
         }
