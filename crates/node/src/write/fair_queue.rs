@@ -4,6 +4,9 @@
 //! that is taken from it; who has the earliest goes first. So who sends much waits for itself, and who sends little
 //! does not wait for it. A group that has no room in an entry goes on with a later one, and others have their turn in
 //! between.
+//!
+//! A turn does not help a command that arrives while long entries are in flight. So an actor with a backlog gets only
+//! short entries while another actor is sending single commands.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -14,6 +17,12 @@ use tokio::time::Instant;
 use super::queue::{Asked, Load, Pending};
 use super::{MAX_BYTES, MAX_COMMANDS};
 use crate::Error;
+
+/// The work of a short entry. An actor that has more waiting has a backlog.
+pub(super) const SHORT_ENTRY: usize = 128;
+
+/// For so long after its last command, an actor without a backlog is expected to send another.
+pub(super) const STILL_ACTIVE: Duration = Duration::from_secs(1);
 
 /// What is decided next of a group. Whatever else it has waits until that is done.
 pub(crate) struct Part {
@@ -41,6 +50,33 @@ struct Line {
     groups: VecDeque<Pending>,
 }
 
+impl Line {
+    fn has_backlog(&self) -> bool {
+        let mut work = 0;
+        self.groups.iter().flat_map(|group| &group.requests).any(|request| {
+            work += request.effort;
+            work > SHORT_ENTRY
+        })
+    }
+}
+
+/// The last two actors that had a turn without a backlog, so that each actor finds one other than itself.
+#[derive(Default)]
+struct LightActors([Option<(Arc<str>, Instant)>; 2]);
+
+impl LightActors {
+    fn note(&mut self, actor: &Arc<str>, time: Instant) {
+        if self.0[0].as_ref().is_some_and(|(last, _)| last != actor) {
+            self.0.swap(0, 1);
+        }
+        self.0[0] = Some((Arc::clone(actor), time));
+    }
+
+    fn has_other_than(&self, actor: &Arc<str>, time: Instant) -> bool {
+        self.0.iter().flatten().any(|(other, seen)| other != actor && time - *seen < STILL_ACTIVE)
+    }
+}
+
 /// All that wait for an entry.
 #[derive(Default)]
 pub(super) struct FairQueue {
@@ -57,6 +93,7 @@ pub(super) struct FairQueue {
     /// How many lines were begun, and groups came.
     came: u64,
     commands: usize,
+    light: LightActors,
 }
 
 impl FairQueue {
@@ -104,6 +141,7 @@ impl FairQueue {
             // Also when there is no room for it, so that nobody who comes later is before it.
             self.now = self.now.max(turn);
             let next = self.lines.first_key_value().map(|(place, _)| *place);
+            let most = self.longest_entry(&line, time);
             while next.is_none_or(|next| (turn, came) < next)
                 && let Some(mut group) = line.groups.pop_front()
             {
@@ -112,7 +150,7 @@ impl FairQueue {
                     group.answer(Some(refusal));
                     continue;
                 }
-                let (count, after) = room.with(&group);
+                let (count, after) = room.with(&group, most);
                 if count > 0 {
                     let Some(requests) = group.take_out(count) else { continue };
                     turn += (after.work - room.work) as u64;
@@ -141,6 +179,18 @@ impl FairQueue {
         self.ends.retain(|_, end| !nobody_waits && *end > now);
         parts
     }
+
+    /// Up to how much work a line may fill the entry.
+    fn longest_entry(&mut self, line: &Line, time: Instant) -> usize {
+        if line.has_backlog() {
+            return if self.light.has_other_than(&line.actor, time) { SHORT_ENTRY } else { MAX_COMMANDS };
+        }
+        // The end of a long batch does not count.
+        if line.groups.front().is_some_and(|group| !group.is_begun()) {
+            self.light.note(&line.actor, time);
+        }
+        MAX_COMMANDS
+    }
 }
 
 /// How much of an entry is taken.
@@ -153,12 +203,12 @@ struct EntryFill {
 
 impl EntryFill {
     /// How many commands of a group there is room for, and what is taken then.
-    fn with(&self, group: &Pending) -> (usize, Self) {
+    fn with(&self, group: &Pending, most: usize) -> (usize, Self) {
         let (mut count, mut after) = (0, *self);
         for request in &group.requests {
             let (work, bytes) = (after.work + request.effort, after.bytes + request.prepared.bytes.len());
             // One that is larger has an entry to itself.
-            after.is_full = after.work > 0 && (work > MAX_COMMANDS || bytes > MAX_BYTES);
+            after.is_full = after.work > 0 && (work > most || bytes > MAX_BYTES);
             if after.is_full {
                 break;
             }

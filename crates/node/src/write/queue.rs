@@ -151,6 +151,10 @@ impl Pending {
         })
     }
 
+    pub(super) fn is_begun(&self) -> bool {
+        self.handle.lock().begun > 0
+    }
+
     /// Takes out the next commands to be tried. Nothing when nobody waits for them any more: then they must not be.
     pub(crate) fn take_out(&mut self, commands: usize) -> Option<VecDeque<Arc<Asked>>> {
         let mut told = self.handle.lock();

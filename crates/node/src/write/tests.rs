@@ -3,7 +3,7 @@
 use quorate_ledger::{Command, Request, RequestId};
 use tokio::sync::oneshot;
 
-use super::fair_queue::FairQueue;
+use super::fair_queue::{FairQueue, SHORT_ENTRY, STILL_ACTIVE};
 use super::queue::*;
 use super::*;
 use crate::ErrorKind;
@@ -346,9 +346,23 @@ fn who_sends_little_does_not_wait_for_who_sends_much() {
     // Bob is done before alice goes on, and each stays in order.
     assert_eq!(firsts(&mut turns), [1_001, 1_003]);
     assert_eq!(firsts(&mut turns), [2]);
-    turns.push(group_by("carol", 2_001, 150, 1));
+    turns.push(group_by("carol", 2_001, 100, 1));
     assert_eq!(firsts(&mut turns), [2_001]);
     assert_eq!(firsts(&mut turns), [4]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn a_batch_gets_short_entries_only_while_another_actor_sends_single_commands() {
+    let mut turns = FairQueue::default();
+    let mut entry_of = |actor, commands| {
+        turns.push(group_by(actor, 1, commands, 1));
+        turns.next(Duration::ZERO).iter().map(|part| part.requests.len()).sum::<usize>()
+    };
+    assert_eq!([entry_of("alice", 1), entry_of("alice", 5_000)], [1, MAX_COMMANDS]);
+    assert_eq!([entry_of("bob", 1_000), entry_of("carol", 1), entry_of("alice", 1)], [SHORT_ENTRY, 1, 1]);
+    assert_eq!(entry_of("alice", 5_000), SHORT_ENTRY);
+    tokio::time::advance(STILL_ACTIVE).await;
+    assert_eq!([entry_of("bob", 1_000), entry_of("alice", 5_000)], [1_000, MAX_COMMANDS]);
 }
 
 #[test]
