@@ -132,7 +132,7 @@ not_running() {
 
 # One answer of one node about itself and the others; fails when it does not come.
 status_json() { # ENDPOINTS
-    timeout 5 "$QUORATE_BIN" --endpoints "$1" --output json cluster status --no-digest 2>/dev/null
+    timeout 5 "$QUORATE_BIN" --endpoints "$1" --output json cluster status 2>/dev/null
 }
 
 # Whether an answer says what is asked, however its JSON is laid out.

@@ -91,7 +91,7 @@ ensure() {
 
 # One line for each node: id, role, revision, digest ("-" for none), however the JSON is laid out.
 nodes() {
-    "$QUORATE_BIN" --output json cluster status "$@" 2>/dev/null | tr -d '[:space:]' | awk '
+    "$QUORATE_BIN" --output json cluster status --digest "$@" 2>/dev/null | tr -d '[:space:]' | awk '
         function field(object, name,    found) {
             if (!match(object, "\"" name "\":(\"[^\"]*\"|[0-9]+)")) return "-"
             found = substr(object, RSTART + length(name) + 3, RLENGTH - length(name) - 3)
@@ -215,7 +215,7 @@ tell "Node $old_leader comes back and learns what it missed, until all three hol
 scripts/cluster.sh start "$old_leader" | indent
 killed=""
 wait_until "all nodes show one revision and one digest" agree
-act cluster status
+act cluster status --digest
 
 tell "Everything was written down, the denial too:"
 act events list --from "$((before + 1))" --limit 50

@@ -43,7 +43,7 @@ async fn recorded(cluster: &Cluster, members: &[v1::Member]) {
 async fn says(cluster: &Cluster, at: usize, words: &[&str]) {
     let shell = Shell::new(cluster);
     eventually(&format!("the status and the log say {words:?}"), async || {
-        let texts = [shell.run("cluster status --no-digest").await.stdout, cluster.nodes[at].log()];
+        let texts = [shell.run("cluster status").await.stdout, cluster.nodes[at].log()];
         texts.iter().all(|text| words.iter().all(|word| text.contains(word))).then_some(())
     })
     .await;

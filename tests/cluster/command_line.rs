@@ -132,6 +132,9 @@ async fn the_verbs_work_and_their_exit_codes_tell_how() {
 
     let status = shell.json("cluster status").await;
     assert_eq!(status["nodes"].as_array().map(Vec::len), Some(3), "{status}");
+    assert_eq!(status["nodes"][0]["digest"], "", "{status}");
+    let status = shell.json("cluster status --digest").await;
+    assert_eq!(status["nodes"][0]["digest"].as_str().map(str::len), Some(64), "{status}");
     let table = shell.answer("cluster status").await;
     assert_eq!(table.matches("follower").count(), 2, "{table}");
     shell.failure("cluster init", 4, &["formed already"]).await;

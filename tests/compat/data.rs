@@ -75,7 +75,9 @@ fn gives_the_recorded_answers(release: &Release, revision: u64, digest: &str) {
     with_nodes(folder.path(), release.stopped_ms, async |nodes| {
         check(nodes, release).await;
         let stored = json!({"revision": revision, "cluster_version": release.format, "digest": digest});
-        for node in nodes.ask(0, &["cluster", "status"]).await[0]["nodes"].as_array().expect("nodes") {
+        for node in
+            nodes.ask(0, &["cluster", "status", "--digest"]).await[0]["nodes"].as_array().expect("nodes")
+        {
             assert_extends(node, &stored, "the status");
         }
 

@@ -201,7 +201,7 @@ fn below_version_16_a_member_is_removed_and_no_lower_version_can_be_asked_for() 
         nodes.ask(0, &["cluster", "remove", "3"]).await;
         let upgraded = nodes.ask(0, &["cluster", "upgrade"]).await.remove(0);
         assert_extends(&upgraded, &json!({"previous_version": 13, "version": NEWEST}), "the upgrade");
-        let status = nodes.ask(0, &["cluster", "status", "--no-digest"]).await.remove(0);
+        let status = nodes.ask(0, &["cluster", "status"]).await.remove(0);
         assert_eq!(status["nodes"].as_array().map(Vec::len), Some(2), "{status}");
         nodes.command("scope create later", 0).await;
     });

@@ -37,7 +37,7 @@ def place(node: Nodes, scopes: list[str], amounts: dict[str, str], **options: An
 
 
 def digest(node: Nodes) -> tuple[int, str]:
-    status = node.json("cluster", "status")["nodes"][0]
+    status = node.json("cluster", "status", "--digest")["nodes"][0]
     assert status["digest"]
     return status["revision"], status["digest"]
 

@@ -30,7 +30,10 @@ pub enum ClusterCommand {
     },
     /// Show the nodes with their roles and replication progress
     Status {
-        /// Leave out the digests (equal at equal revisions): each node reads its whole state for one
+        /// Also show the digest of each node's state, which is equal at equal revisions; each node reads its whole state
+        #[arg(long, overrides_with = "no_digest")]
+        digest: bool,
+        /// Leave out the digests (the default)
         #[arg(long)]
         no_digest: bool,
     },
@@ -121,7 +124,7 @@ impl ClusterCommand {
     pub(crate) fn is_long(&self) -> bool {
         matches!(
             self,
-            Self::Status { no_digest: false }
+            Self::Status { digest: true, .. }
                 | Self::Snapshot
                 | Self::Init { .. }
                 | Self::Move(_)
@@ -142,8 +145,8 @@ impl ClusterCommand {
                 context.output.show(&response, formed)?;
                 return Ok(());
             }
-            Self::Status { no_digest } => {
-                let response = client.status(!no_digest, false).await?;
+            Self::Status { digest, .. } => {
+                let response = client.status(digest, false).await?;
                 let newest = settings::newest(&response.nodes);
                 let idempotency = newest.and_then(|node| node.idempotency.as_ref());
                 let windows = idempotency.map(settings::windows).unwrap_or_default();
