@@ -78,6 +78,8 @@ pub async fn start(
     log: Log,
     state_machine: StateMachine,
 ) -> Result<Raft, StartError> {
+    // A snapshot flushes the state. Nodes that take theirs at different entries leave a quorum undisturbed.
+    let snapshot_after = settings.snapshot_after_entries - settings.snapshot_after_entries / 37 * (id % 5);
     let config = openraft::Config {
         cluster_name: cluster.to_owned(),
         heartbeat_interval: settings.heartbeat_ms,
@@ -85,7 +87,7 @@ pub async fn start(
         election_timeout_max: settings.election_timeout_max_ms.saturating_add(election::SLACK_MS),
         install_snapshot_timeout: SNAPSHOT_TIMEOUT_MS,
         max_payload_entries: MAX_ENTRIES_PER_APPEND,
-        snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(settings.snapshot_after_entries),
+        snapshot_policy: openraft::SnapshotPolicy::LogsSinceLast(snapshot_after),
         // See `purge`.
         max_in_snapshot_log_to_keep: u64::MAX,
         backoff: Some("20ms 40ms 80ms ...400ms".to_owned()),

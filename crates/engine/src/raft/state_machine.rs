@@ -20,8 +20,8 @@ use crate::replica::entry::{EntryBody, EntryId, LogPosition};
 use crate::replica::recovery::{AppliedState, RecoveryError};
 use crate::replica::{Replica, recovery};
 
-/// So many bytes of an entry take about as long as it takes another thread to take over.
-const LONG_ENTRY: usize = 16 << 10;
+/// A longer entry is applied on another thread, so that a follower acknowledges the next one meanwhile.
+const LONG_ENTRY: usize = 2 << 10;
 
 /// Of entries that are shorter, so many are applied without a pause.
 const ENTRIES_BETWEEN_PAUSES: usize = 16;

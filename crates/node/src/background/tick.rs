@@ -5,7 +5,6 @@
 //! time, on the leader alone, and again while something due is left. With nothing pending nothing
 //! is written.
 
-use std::future::pending;
 use std::sync::{Arc, Weak};
 use std::time::Duration;
 
@@ -69,11 +68,11 @@ pub(crate) async fn run(ticker: Weak<Ticker>) {
                 Due::Now => {}
                 Due::In(time) => sleep(time.min(LOOK)).await,
                 Due::Idle => sleep(IDLE_LOOK).await,
-                Due::Never => pending().await,
+                Due::Never => sleep(LOOK).await,
             }
         };
         tokio::select! {
-            changed = progress.changed() => {
+            changed = progress.changed(), if due != Due::Never => {
                 if changed.is_err() {
                     return;
                 }

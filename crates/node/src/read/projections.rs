@@ -135,9 +135,19 @@ pub(crate) struct Worker {
     retention: projection::usage::Retention,
     prunes_tree: Option<bool>,
     tree_pins: Weak<()>,
+    /// When a write is due next. Nodes that start together write in turn.
+    write_turn: Instant,
 }
 
 impl Worker {
+    fn next_write(&mut self) -> Instant {
+        let now = Instant::now();
+        while self.write_turn <= now {
+            self.write_turn += WRITE_AFTER;
+        }
+        self.write_turn
+    }
+
     /// The revision that all running projections show.
     fn least_written(&self) -> Revision {
         let report = self.progress.borrow();
@@ -197,6 +207,7 @@ pub(crate) fn open(
     let (events, faults) = (context.replica.progress(), context.faults.clone());
     let (replica, archive) = (Arc::clone(&context.replica), context.archive.clone());
     let tree_pins = Arc::downgrade(&context.tree_pins);
+    let write_turn = Instant::now() + WRITE_AFTER / 6 * (2 * u32::try_from(context.id % 3).unwrap_or(0) + 1);
     let projections = Arc::new(Projections {
         context,
         progress: shown,
@@ -218,6 +229,7 @@ pub(crate) fn open(
             retention,
             prunes_tree,
             tree_pins,
+            write_turn,
         },
     ))
 }
@@ -264,7 +276,7 @@ pub(crate) async fn run(mut worker: Worker) {
             }
         };
         worker.publish();
-        due = if next == Next::Write { due.or(Some(Instant::now() + WRITE_AFTER)) } else { None };
+        due = if next == Next::Write { due.or_else(|| Some(worker.next_write())) } else { None };
         match next {
             Next::More => tokio::task::yield_now().await,
             Next::Later => sleep(BUSY).await,

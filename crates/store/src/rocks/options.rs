@@ -130,7 +130,8 @@ fn column(which: Instance, space: Space, cache: &Cache) -> Result<Options, Store
     // Memtables are allocated as they fill: an idle node pays for none of this. An atomic flush
     // empties all spaces when one is full, so Meta, which every write touches, is not the small one.
     options.set_write_buffer_size(match space {
-        Space::Meta => 16 * MIB,
+        // The newest entries are in the cache of the log as well.
+        Space::Meta | Space::Entries => 16 * MIB,
         // With half of it a ledger of a million scopes spends an eighth more on putting records in order.
         _ => 64 * MIB,
     });

@@ -40,8 +40,8 @@ pub(super) fn all_of(views: &Views<'_>, scope: ScopeId) -> Result<Vec<CostPlacem
 pub(super) struct Placements {
     /// By scope id, the hash of its newest placement; 0 if that is not known.
     newest: Vec<u64>,
-    /// The scopes from this id on have no written placement.
-    written_below: usize,
+    /// The scopes from this id on had no placement when the projection was loaded.
+    loaded_below: usize,
     unwritten: BTreeMap<(ScopeId, Revision), CostPlacement>,
 }
 
@@ -49,8 +49,8 @@ impl Placements {
     pub(super) fn load(views: &Views<'_>) -> Result<Self, ProjectionError> {
         let last = views.last(&[PLACEMENTS], &[PLACEMENTS + 1])?;
         let end = last.map(|(key, _)| number_in(&key, 0)).transpose()?.map_or(0, |scope| scope + 1);
-        let written_below = usize::try_from(end).unwrap_or_default();
-        Ok(Self { newest: vec![0; written_below], written_below, unwritten: BTreeMap::new() })
+        let loaded_below = usize::try_from(end).unwrap_or_default();
+        Ok(Self { newest: vec![0; loaded_below], loaded_below, unwritten: BTreeMap::new() })
     }
 
     pub(super) fn records(&self) -> usize {
@@ -74,12 +74,14 @@ impl Placements {
             let (lineage, index) = (&lineage[..=depth], scope.0 as usize);
             let hash = FxBuildHasher.hash_one((lineage, name)) | 1;
             self.newest.resize(self.newest.len().max(index + 1), 0);
-            if std::mem::replace(&mut self.newest[index], hash) == hash {
+            let known = std::mem::replace(&mut self.newest[index], hash);
+            if known == hash {
                 continue;
             }
             let placement =
                 CostPlacement { lineage: lineage.iter().map(|scope| scope.0).collect(), name: name.into() };
-            if self.at(views, *scope, revision)?.as_ref() != Some(&placement) {
+            let may_be_stored = known == 0 && index < self.loaded_below;
+            if !may_be_stored || self.at(views, *scope, revision)?.as_ref() != Some(&placement) {
                 self.unwritten.insert((*scope, revision), placement);
             }
         }
@@ -96,9 +98,6 @@ impl Placements {
         if let Some((_, placement)) = self.unwritten.range((scope, 0)..=(scope, revision)).next_back() {
             return Ok(Some(placement.clone()));
         }
-        if scope.0 as usize >= self.written_below {
-            return Ok(None);
-        }
         let written = views.last(&key_of(scope, 0), &key_of(scope, revision + 1))?;
         Ok(written.map(|(_, value)| local::message(WHAT, &value)).transpose()?)
     }
@@ -107,6 +106,5 @@ impl Placements {
         for ((scope, since), placement) in std::mem::take(&mut self.unwritten) {
             batch.put_message(&key_of(scope, since), &placement);
         }
-        self.written_below = self.newest.len();
     }
 }
