@@ -13,7 +13,7 @@
 #                      throughput), gateway-single, user-memory, pool, labels, lifecycle, keys, read-under-load,
 #                      hold-memory
 #   --against COMMIT   built by scripts/build-commit.sh; or the path of a quorate program
-#   --pairs N          pairs of runs per comparison [3; with --against: 6]
+#   --pairs N          pairs of runs per comparison [5; with --against: 6]
 #   --seconds N        length of a run, unless the row fixes it [headline: 8; other rows: 20; with --against: 4]
 #   --repeated         leaves --realistic out of the headline rows (but for lifecycles) and of --against
 #   --program FILE     the program to measure, such as that of scripts/dist.sh [QUORATE_BIN, or else the result

@@ -14,7 +14,7 @@ fi
 if [[ -n $seconds ]]; then
     headline_seconds=$seconds other_seconds=$seconds peer_seconds=$((seconds < 8 ? seconds : 8))
 fi
-: "${pairs:=3}"
+: "${pairs:=5}"
 
 declare -A peer=() listed=()
 lines=() commands=()
@@ -108,14 +108,33 @@ row_gateway() {
         --reported-cost --label-cap --statements
 }
 
+# The peers run before Quorate in odd pairs and after it in even ones, so that a drift in speed favours neither.
 row_gateway_single() {
-    local figures
-    measure_peers redis_gateway postgres_gateway{_budget,_quorum,}
-    measure gateway --clients 64 --duration "${headline_seconds}s"
-    figures=$(guide_figures)
-    peer_row "single gateway calls, 64 tasks of one client" "$figures" "$(throughput)" least 1.3 postgres_gateway redis_gateway
-    throughput_row "the same, against replication" 1.8 postgres_gateway_quorum
-    throughput_row "the same, against a shared budget" 9 postgres_gateway_budget
+    local keys=(postgres_gateway{,_quorum,_budget} redis_gateway) pair key base
+    local -A figures=() ratios=() targets=([postgres_gateway]=1.5 [postgres_gateway_quorum]=2.4 [postgres_gateway_budget]=10)
+    for ((pair = 1; pair <= pairs; pair++)); do
+        ((pair % 2 == 0)) || measure_peers "${keys[@]}"
+        measure gateway --clients 64 --duration "${headline_seconds}s"
+        ((pair % 2 == 1)) || measure_peers "${keys[@]}"
+        figures[rate]+=" $(throughput)" figures[p99]+=" $(latency_ms p99)"
+        figures[cpu]+=" $(number node_cpu_per_operation_us)" figures[bytes]+=" $(number stored_per_operation_b)"
+        for key in "${keys[@]}"; do
+            base=$(peer_number "$key")
+            [[ -z $base ]] || figures[$key]+=" $base" ratios[$key]+=" $(calculate "$(throughput) / $base")"
+        done
+    done
+    # shellcheck disable=SC2086 # One word for each pair.
+    for key in "${!figures[@]}"; do figures[$key]=$(whole "$(median ${figures[$key]})"); done
+    row "single gateway calls, 64 tasks of one client, median of $pairs" \
+        "${figures[rate]}/s, p99 ${figures[p99]} ms; per node ${figures[cpu]} µs and ${figures[bytes]} B each"
+    # shellcheck disable=SC2086 # One word for each pair.
+    for key in "${keys[@]}"; do
+        [[ -n ${ratios[$key]:-} ]] || continue
+        base=$(median ${ratios[$key]})
+        row "the same, against \`$key\`" "" "${figures[$key]}/s" "$(rounded "$base")× ($(spread ${ratios[$key]}))" \
+            "${targets[$key]:+at least ${targets[$key]}×}" "${targets[$key]:+$(verdict "$base >= ${targets[$key]}")}"
+    done
+    guide_row "the same over 64 connections" gateway --clients 64 --connections 64 --duration "${headline_seconds}s"
 }
 
 row_pool() {

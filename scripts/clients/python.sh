@@ -5,16 +5,17 @@
 #   scripts/clients/python.sh PROGRAM [PYTEST_ARGUMENT…]            the short tests, with the gateway example
 #   scripts/clients/python.sh --full PROGRAM [PYTEST_ARGUMENT…]     every test
 #   scripts/clients/python.sh --oldest PROGRAM [PYTEST_ARGUMENT…]   the LiteLLM tests on its oldest supported release
+#   scripts/clients/python.sh --bench PROGRAM [ROW…]                the measurements of clients/conformance/benchmark.py
 #
 # All but --oldest use the newest supported LiteLLM. The argument -n0 runs the tests one at a time.
 set -euo pipefail
 mode=short
-case ${1:-} in --lint | --full | --oldest) mode=${1#--} && shift ;; esac
+case ${1:-} in --lint | --full | --oldest | --bench) mode=${1#--} && shift ;; esac
 QUORATE_BIN=${1:-}
 # shellcheck source=scripts/env.sh
 source "$(dirname "${BASH_SOURCE[0]}")/../env.sh"
 if [[ $mode == lint ]]; then (($# == 0)); else [[ $# -ge 1 && -f $QUORATE_BIN && -x $QUORATE_BIN ]]; fi ||
-    die "usage: python.sh --lint, or python.sh [--full | --oldest] PROGRAM, the path of a quorate binary"
+    die "usage: python.sh --lint, or python.sh [--full | --oldest | --bench] PROGRAM, the path of a quorate binary"
 
 # shellcheck source=scripts/clients/python-env.sh
 source "$QUORATE_ROOT/scripts/clients/python-env.sh"
@@ -29,6 +30,13 @@ if [[ $mode == lint ]]; then
     # Only the copy has the generated modules.
     cd "$work/client"
     "$tools/mypy" --strict --cache-dir "$tools/../mypy-cache" src examples generate.py "${others[@]}"
+    exit
+fi
+
+if [[ $mode == bench ]]; then
+    python3 -m venv "$work/venv"
+    "$work/venv/bin/pip" install "$work"/client/dist/*.whl
+    "$work/venv/bin/python" "$QUORATE_ROOT/clients/conformance/benchmark.py" "$QUORATE_BIN" "${@:2}"
     exit
 fi
 

@@ -40,7 +40,7 @@ pub struct GatewayOptions {
 
 pub(super) struct Gateway {
     tenant: Tenant,
-    client: Client,
+    clients: Vec<Client>,
     options: GatewayOptions,
     users: Draw,
     expected_tokens: [AtomicU64; 2],
@@ -66,7 +66,7 @@ impl Gateway {
         let assigned = tenant.admin.get_quota(&user_scope(root, options.users - 1), COST).await;
         assigned.map_err(BenchError::client("read a user's budget"))?;
         Ok(Self {
-            client: tenant.caller("gateway", root).await?,
+            clients: tenant.callers("gateway", root).await?,
             tenant,
             options,
             users: Draw::new(skew, options.users),
@@ -87,7 +87,7 @@ impl Gateway {
         for first in (0..total).step_by(CHUNK) {
             let end = total.min(first + CHUNK);
             let call = |number| self.call(number % self.options.users, number / calls_each, &mut random);
-            self.send((first..end).map(call).collect()).await?;
+            self.send(0, (first..end).map(call).collect()).await?;
             observer.at(end as u64, "");
         }
         Ok(())
@@ -137,7 +137,15 @@ impl Gateway {
         (hold, commit)
     }
 
-    async fn send(&self, calls: Vec<(v1::ReserveRequest, v1::CommitRequest)>) -> Result<(), BenchError> {
+    fn client(&self, task: usize) -> &Client {
+        &self.clients[task % self.clients.len()]
+    }
+
+    async fn send(
+        &self,
+        task: usize,
+        calls: Vec<(v1::ReserveRequest, v1::CommitRequest)>,
+    ) -> Result<(), BenchError> {
         let (holds, commits): (_, Vec<_>) =
             calls.into_iter().map(|(hold, commit)| (Command::Reserve(hold), commit)).unzip();
         let commit = |(granted, commit): (v1::BatchResult, v1::CommitRequest)| match granted.result {
@@ -146,30 +154,30 @@ impl Gateway {
             }
             _ => Err(BenchError::Plan("a reservation was answered without a hold".to_owned())),
         };
-        let commits = send_batch(&self.client, holds, None).await?.into_iter().zip(commits).map(commit);
-        send_batch(&self.client, commits.collect::<Result<_, _>>()?, None).await.map(drop)
+        let commits = send_batch(self.client(task), holds, None).await?.into_iter().zip(commits).map(commit);
+        send_batch(self.client(task), commits.collect::<Result<_, _>>()?, None).await.map(drop)
     }
 }
 
 impl Workload for Gateway {
     const UNIT: &str = "gateway calls";
 
-    async fn single(&self, random: &mut Random) -> Result<(), BenchError> {
+    async fn single(&self, task: usize, random: &mut Random) -> Result<(), BenchError> {
         let (hold, commit) = self.random_call(random);
         let hold = self
-            .client
+            .client(task)
             .reserve(new_request_id(), hold)
             .await
             .map_err(BenchError::client("hold an estimate"))?;
-        self.client
+        self.client(task)
             .commit(new_request_id(), v1::CommitRequest { hold_id: hold.hold_id, ..commit })
             .await
             .map_err(BenchError::client("commit actual use"))?;
         Ok(())
     }
 
-    async fn batch(&self, random: &mut Random, size: usize) -> Result<Outcomes, BenchError> {
-        self.send((0..size).map(|_| self.random_call(random)).collect()).await.map(|()| done(size))
+    async fn batch(&self, task: usize, random: &mut Random, size: usize) -> Result<Outcomes, BenchError> {
+        self.send(task, (0..size).map(|_| self.random_call(random)).collect()).await.map(|()| done(size))
     }
 
     async fn verify(&self, report: &mut Report) -> Result<(), BenchError> {

@@ -49,10 +49,12 @@ trait Workload: Send + Sync + 'static {
     /// The operations, in the plural.
     const UNIT: &str;
 
-    fn single(&self, random: &mut Random) -> impl Future<Output = Result<(), BenchError>> + Send;
+    fn single(&self, task: usize, random: &mut Random)
+    -> impl Future<Output = Result<(), BenchError>> + Send;
 
     fn batch(
         &self,
+        task: usize,
         random: &mut Random,
         size: usize,
     ) -> impl Future<Output = Result<Outcomes, BenchError>> + Send;
@@ -67,7 +69,8 @@ struct Tenant {
     /// Keeps the idempotency keys of runs with one seed apart.
     nonce: u64,
     admin: Client,
-    client: Client,
+    /// One for each connection.
+    clients: Vec<Client>,
     creates_api_keys: bool,
 }
 
@@ -78,20 +81,24 @@ impl Tenant {
             root: format!("bench-{:x}", quorate_client::request_time_ms(id)),
             nonce: id.as_u64_pair().1,
             admin: site.client_of_leader(&patient(plan))?,
-            client: site.client_of_leader(&plan.client)?,
+            clients: site.clients(Target::Leader, plan.connections.clamp(1, plan.clients), &plan.client)?,
             creates_api_keys: site.credentials.has_token(),
         })
     }
 
-    /// The one client of the run, with a new API key of this role if the cluster is closed.
     async fn caller(&self, role: &str, scope: &str) -> Result<Client, BenchError> {
+        Ok(self.callers(role, scope).await?.swap_remove(0))
+    }
+
+    /// The clients of the run, with a new API key of this role if the cluster is secured.
+    async fn callers(&self, role: &str, scope: &str) -> Result<Vec<Client>, BenchError> {
         if !self.creates_api_keys {
-            return Ok(self.client.clone());
+            return Ok(self.clients.clone());
         }
         let (name, role, scope) = (scope.replace('/', "-"), role.to_owned(), scope.to_owned());
         let message = v1::CreateApiKeyRequest { name, role, scope, ..Default::default() };
         let key = self.admin.create_api_key(new_request_id(), message).await;
-        key.and_then(|key| self.client.with_token(&key.token))
+        key.and_then(|key| self.clients.iter().map(|client| client.with_token(&key.token)).collect())
             .map_err(BenchError::client("create an API key"))
     }
 
@@ -179,12 +186,13 @@ impl Run<'_> {
             unit: "B",
         }));
         let carrier = self.batch_size().map_or("singly".to_owned(), |size| format!("in batches of {size}"));
+        let connections = load::connections_text(plan.connections.clamp(1, plan.clients));
         let mut report = Report {
             facts: vec![
                 ("work", format!("{}, {carrier}", W::UNIT)),
                 (
                     "clients",
-                    format!("{} over a connection to {}", plan.clients, self.site.words(Target::Leader)),
+                    format!("{} over {connections} to {}", plan.clients, self.site.words(Target::Leader)),
                 ),
             ],
             throughput_of: Some(W::UNIT),
@@ -207,8 +215,8 @@ impl Run<'_> {
             tasks.spawn(async move {
                 while let Some(due) = course.next().await {
                     let outcomes = match size {
-                        Some(size) => workload.batch(&mut random, size).await,
-                        None => workload.single(&mut random).await.map(|()| done(1)),
+                        Some(size) => workload.batch(number, &mut random, size).await,
+                        None => workload.single(number, &mut random).await.map(|()| done(1)),
                     };
                     match outcomes {
                         Ok(outcomes) => meter.note(due, outcomes),

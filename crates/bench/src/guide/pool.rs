@@ -76,7 +76,7 @@ impl Pool {
 impl Workload for Pool {
     const UNIT: &str = "jobs";
 
-    async fn single(&self, random: &mut Random) -> Result<(), BenchError> {
+    async fn single(&self, _task: usize, random: &mut Random) -> Result<(), BenchError> {
         let (scope, client) = &self.teams[random.below(self.teams.len())];
         let (gpus, mut job) = self.job(scope, random);
         job.wait_ms = Some(TEN_MINUTES_MS);
@@ -97,7 +97,7 @@ impl Workload for Pool {
         Ok(())
     }
 
-    async fn batch(&self, random: &mut Random, size: usize) -> Result<Outcomes, BenchError> {
+    async fn batch(&self, _task: usize, random: &mut Random, size: usize) -> Result<Outcomes, BenchError> {
         let (scope, client) = &self.teams[random.below(self.teams.len())];
         let jobs: Vec<_> = (0..size).map(|_| self.job(scope, random)).collect();
         let reserves = jobs.iter().map(|(_, job)| Command::Reserve(job.clone())).collect();

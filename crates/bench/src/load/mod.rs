@@ -177,10 +177,7 @@ pub(super) async fn run(
         Work::Watch { .. } => ("events, all who watch together", "call to watcher"),
         _ => ("reservations", "of a call"),
     };
-    let connections = match options.http_call.map_or(clients.len(), |_| plan.clients) {
-        1 => "a connection".to_owned(),
-        count => format!("{count} connections"),
-    };
+    let connections = connections_text(options.http_call.map_or(clients.len(), |_| plan.clients));
     let mut facts = vec![
         ("work", plan.work.words()),
         ("clients", format!("{} over {connections} to {}", plan.clients, site.words(plan.target))),
@@ -317,6 +314,10 @@ pub(super) async fn follow(
     }
     let after = after.unwrap_or_else(|| Taken::so_far(site));
     (before, after)
+}
+
+pub(crate) fn connections_text(count: usize) -> String {
+    if count == 1 { "a connection".to_owned() } else { format!("{count} connections") }
 }
 
 #[cfg(test)]

@@ -118,8 +118,10 @@ impl GuideArgs {
             || common.payload > 0
         {
             "this mode has the tree and the holds of its guide: leave --scopes, --depth, --ttl and --payload out"
-        } else if common.connections > 1 || common.to == Some(To::All) {
-            "this mode has one client, which asks the leader: leave --connections and --to out"
+        } else if common.to == Some(To::All) {
+            "this mode asks the leader: leave --to out"
+        } else if common.connections > 1 && !matches!(guide, Guide::Gateway(_)) {
+            "the teams of the pool share one connection: leave --connections out"
         } else if matches!(guide, Guide::Backlog | Guide::Kueue)
             && (self.size.is_some()
                 || common.rate.is_some()
@@ -145,8 +147,8 @@ fn is_of_closed_cluster(backup: &Path) -> bool {
 
 /// Hides the options of `bench` that these modes refuse or ignore. A mode's own copy replaces a global option.
 pub(crate) fn hide_unused_options(verb: Command) -> Command {
-    const UNUSED: [&str; 9] =
-        ["scopes", "depth", "ttl", "payload", "connections", "to", "protocol", "http_endpoints", "realistic"];
+    const UNUSED: [&str; 8] =
+        ["scopes", "depth", "ttl", "payload", "to", "protocol", "http_endpoints", "realistic"];
     if verb.get_name() != "bench" {
         return verb;
     }
@@ -157,10 +159,10 @@ pub(crate) fn hide_unused_options(verb: Command) -> Command {
             .clone()
             .hide(true)
     };
-    let (unused, skew) = (UNUSED.map(hidden), hidden("skew"));
+    let (unused, of_gateway) = (UNUSED.map(hidden), ["skew", "connections"].map(hidden));
     verb.mut_subcommands(|mode| match mode.get_name() {
         "gateway" => mode.args(unused.clone()),
-        "pool" => mode.args(unused.clone()).arg(skew.clone()),
+        "pool" => mode.args(unused.clone()).args(of_gateway.clone()),
         _ => mode,
     })
 }
