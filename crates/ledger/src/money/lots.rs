@@ -95,16 +95,18 @@ impl Lot {
         }
     }
 
-    /// Whether the two can merge without moving a refund into another month, or past an earlier refund.
+    /// Whether the two can merge early, without moving a refund into another month.
     pub(super) fn is_continued_by(&self, later: &Self, tariff: Tariff<'_>) -> bool {
+        let (first, second) = (self.line.times, later.line.times);
         let month = |time| Month::at(time, None);
-        let is_one_month =
-            |line: &ChargeLine| [line.times.0, line.times.1].map(month) == [month(self.line.times.0); 2];
-        !self.has_served
-            && !later.has_served
-            && self.merges_with(later, tariff)
-            && is_one_month(&self.line)
-            && is_one_month(&later.line)
+        self.merges_with(later, tariff) && month(first.0.min(second.0)) == month(first.1.max(second.1))
+    }
+
+    /// Whether a refund or a correction may depend on its bounds, or on the window of a cap that can be set again.
+    pub(super) fn is_in_question(&self, tariff: Tariff<'_>, now: LogTime) -> bool {
+        let quotas = self.line.postings.iter().filter_map(|posting| tariff.tree.quota_at(posting.place));
+        let mut retired = quotas.flat_map(|quota| quota.retired_caps());
+        self.has_served || self.unclaimed != self.line.size || retired.any(|(_, cap)| now < cap.window.end)
     }
 
     pub(super) fn absorb(&mut self, later: Self) {

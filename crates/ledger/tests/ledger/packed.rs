@@ -106,6 +106,32 @@ fn a_refund_from_joined_lots_frees_the_month_and_only_its_own_day() {
 }
 
 #[test]
+fn the_refund_of_an_earlier_day_takes_nothing_from_the_correction_of_a_hold() {
+    let mut ledger = aged_user(NEWEST, 0);
+    ledger.now += DAY_MS;
+    let hold = ledger.grant("reserve acme/0@api_calls=1000 label.model=m0 commit");
+    ledger.now += DAY_MS;
+    ledger.grant("consume acme/0@api_calls=1000 label.model=m0");
+    ledger.grant("refund acme/0@api_calls=1234 spent=2d_ago");
+    ledger.grant(&format!("resize {hold} acme/0@api_calls=200"));
+    ledger.grant("quota acme/0 cost_usd 0.7 period=month");
+    ledger.grant("consume acme/0@cost_usd=0.1");
+}
+
+#[test]
+fn a_refund_frees_a_cap_that_was_removed_and_set_again() {
+    let mut ledger = aged_user(NEWEST, 0);
+    ledger.now += DAY_MS;
+    let charge = ledger.grant("consume acme/0@api_calls=400000 label.model=m0");
+    ledger.grant("quota acme/0 cost_usd 300 period=month");
+    ledger.grant("consume acme/0@api_calls=1000 label.model=m0");
+    ledger.grant("quota acme/0 cost_usd 300 period=month caps=200/day");
+    assert!(ledger.ask("consume acme/0@cost_usd=1").verdict.is_err());
+    ledger.grant(&format!("refund charge={charge}"));
+    ledger.grant("consume acme/0@cost_usd=200");
+}
+
+#[test]
 fn the_quotas_of_one_tier_share_their_terms() {
     let state = gateway(2, 0).state;
     let quotas = state.rows().filter_map(|row| if let Row::Account(_, it) = row { it.quota } else { None });

@@ -201,6 +201,8 @@ impl PackedLots {
                 frame.kept.remove(at);
             } else if rules::JOINED_LOTS.holds_at(version)
                 && let Some((before, mut earlier)) = last_of(&frame.kept[..at])
+                && !earlier.is_in_question(tariff, now)
+                && !last.is_in_question(tariff, now)
             {
                 earlier.forget_ended_windows(tariff, now);
                 last.forget_ended_windows(tariff, now);
