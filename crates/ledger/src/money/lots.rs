@@ -4,6 +4,7 @@ use std::collections::BTreeMap;
 use std::sync::Arc;
 
 use super::{ChargeLine, Money, OldClaim, Size, Tariff};
+use crate::tree::Quota;
 use crate::value::version::Version;
 use crate::value::{Month, Sum, rules, set_entry};
 use crate::{HoldId, Labels, LogTime, Revision};
@@ -105,7 +106,7 @@ impl Lot {
     /// Whether a refund or a correction may depend on its bounds, or on the window of a cap that can be set again.
     pub(super) fn is_in_question(&self, tariff: Tariff<'_>, now: LogTime) -> bool {
         let quotas = self.line.postings.iter().filter_map(|posting| tariff.tree.quota_at(posting.place));
-        let mut retired = quotas.flat_map(|quota| quota.retired_caps());
+        let mut retired = quotas.flat_map(Quota::retired_caps);
         self.has_served || self.unclaimed != self.line.size || retired.any(|(_, cap)| now < cap.window.end)
     }
 
