@@ -5,8 +5,8 @@
 //! does not wait for it. A group that has no room in an entry goes on with a later one, and others have their turn in
 //! between.
 //!
-//! A turn does not help a command that arrives while long entries are in flight. So an actor with a backlog gets only
-//! short entries while another actor is sending single commands.
+//! A turn does not help a command that arrives while long entries are in flight. So a long batch gets only short entries
+//! while another actor is making short calls.
 
 use std::collections::{BTreeMap, VecDeque};
 use std::sync::Arc;
@@ -18,10 +18,10 @@ use super::queue::{Asked, Load, Pending};
 use super::{MAX_BYTES, MAX_COMMANDS};
 use crate::Error;
 
-/// The work of a short entry. An actor that has more waiting has a backlog.
-pub(super) const SHORT_ENTRY: usize = 128;
+/// The work of a short entry. A group with more commands is a long batch.
+pub(super) const SHORT_ENTRY: usize = 64;
 
-/// For so long after its last command, an actor without a backlog is expected to send another.
+/// For so long after a short call, its actor is expected to send another.
 pub(super) const STILL_ACTIVE: Duration = Duration::from_secs(1);
 
 /// What is decided next of a group. Whatever else it has waits until that is done.
@@ -50,17 +50,7 @@ struct Line {
     groups: VecDeque<Pending>,
 }
 
-impl Line {
-    fn has_backlog(&self) -> bool {
-        let mut work = 0;
-        self.groups.iter().flat_map(|group| &group.requests).any(|request| {
-            work += request.effort;
-            work > SHORT_ENTRY
-        })
-    }
-}
-
-/// The last two actors that had a turn without a backlog, so that each actor finds one other than itself.
+/// The last two actors that made a short call, so that each actor finds one other than itself.
 #[derive(Default)]
 struct LightActors([Option<(Arc<str>, Instant)>; 2]);
 
@@ -141,7 +131,6 @@ impl FairQueue {
             // Also when there is no room for it, so that nobody who comes later is before it.
             self.now = self.now.max(turn);
             let next = self.lines.first_key_value().map(|(place, _)| *place);
-            let most = self.longest_entry(&line, time);
             while next.is_none_or(|next| (turn, came) < next)
                 && let Some(mut group) = line.groups.pop_front()
             {
@@ -150,7 +139,7 @@ impl FairQueue {
                     group.answer(Some(refusal));
                     continue;
                 }
-                let (count, after) = room.with(&group, most);
+                let (count, after) = room.with(&group, self.longest_entry(&line.actor, &group, time));
                 if count > 0 {
                     let Some(requests) = group.take_out(count) else { continue };
                     turn += (after.work - room.work) as u64;
@@ -180,14 +169,20 @@ impl FairQueue {
         parts
     }
 
-    /// Up to how much work a line may fill the entry.
-    fn longest_entry(&mut self, line: &Line, time: Instant) -> usize {
-        if line.has_backlog() {
-            return if self.light.has_other_than(&line.actor, time) { SHORT_ENTRY } else { MAX_COMMANDS };
+    /// Up to how much work a group may fill the entry.
+    fn longest_entry(&mut self, actor: &Arc<str>, group: &Pending, time: Instant) -> usize {
+        if group.requests.len() > SHORT_ENTRY {
+            // Each entry takes a round trip, which may be long.
+            let has_time = time - group.came < group.deadline - time;
+            return if has_time && self.light.has_other_than(actor, time) {
+                SHORT_ENTRY
+            } else {
+                MAX_COMMANDS
+            };
         }
         // The end of a long batch does not count.
-        if line.groups.front().is_some_and(|group| !group.is_begun()) {
-            self.light.note(&line.actor, time);
+        if !group.is_begun() {
+            self.light.note(actor, time);
         }
         MAX_COMMANDS
     }

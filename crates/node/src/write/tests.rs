@@ -346,7 +346,7 @@ fn who_sends_little_does_not_wait_for_who_sends_much() {
     // Bob is done before alice goes on, and each stays in order.
     assert_eq!(firsts(&mut turns), [1_001, 1_003]);
     assert_eq!(firsts(&mut turns), [2]);
-    turns.push(group_by("carol", 2_001, 100, 1));
+    turns.push(group_by("carol", 2_001, 50, 1));
     assert_eq!(firsts(&mut turns), [2_001]);
     assert_eq!(firsts(&mut turns), [4]);
 }
@@ -363,6 +363,19 @@ async fn a_batch_gets_short_entries_only_while_another_actor_sends_single_comman
     assert_eq!(entry_of("alice", 5_000), SHORT_ENTRY);
     tokio::time::advance(STILL_ACTIVE).await;
     assert_eq!([entry_of("bob", 1_000), entry_of("alice", 5_000)], [1_000, MAX_COMMANDS]);
+}
+
+#[tokio::test(start_paused = true)]
+async fn short_entries_hold_back_neither_single_commands_nor_a_batch_that_runs_out_of_time() {
+    let mut turns = FairQueue::default();
+    turns.push(group_by("bob", 1, 1, 1));
+    (0..500).for_each(|number| turns.push(group_by("gateway", number, 1, 1)));
+    assert_eq!(turns.next(Duration::ZERO).len(), 501);
+    let batch = group_by("alice", 1, 1_000, 1);
+    tokio::time::advance(ATTEMPT / 2).await;
+    turns.push(group_by("bob", 1, 1, 1));
+    turns.push(batch);
+    assert_eq!(turns.next(Duration::ZERO)[1].requests.len(), 1_000);
 }
 
 #[test]
