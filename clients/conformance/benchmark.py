@@ -31,8 +31,9 @@ class Site:
         # The leader first, as for the load generator.
         self.endpoints: list[str] = sorted(formed["grpc"], key=formed["grpc"][formed["leader"] - 1].__ne__)
 
-    def token(self, name: str, role: str, *flags: str) -> str:
-        return str(json.loads(self.cluster.run("auth", "key", "create", name, "--role", role, *flags))["token"])
+    def token(self, name: str, role: str, scope: str = "/") -> str:
+        key = self.cluster.run("auth", "key", "create", name, "--role", role, "--scope", scope)
+        return str(json.loads(key)["token"])
 
     def client(self, token: str) -> AsyncClient:
         return AsyncClient(self.endpoints, token=token, ca=self.ca)
@@ -55,10 +56,10 @@ async def gateway_calls(client: AsyncClient, tree: str, end: float) -> int:
 
 
 def python(site: Site) -> str:
-    tree = site.bench("gateway", "--users", str(USERS), "--count", "1")["tree"]
+    tree = site.bench("gateway", "--users", str(USERS), "--count", "1")["facts"]["tree"]
 
     async def measure() -> tuple[float, float]:
-        async with site.client(site.token("python", "gateway", "--scope", tree)) as client:
+        async with site.client(site.token("python", "gateway", tree)) as client:
             start, cpu = time.monotonic(), time.process_time()
             calls = sum(await asyncio.gather(*(gateway_calls(client, tree, start + SECONDS) for _ in range(TASKS))))
             return calls / (time.monotonic() - start), (time.process_time() - cpu) / calls
