@@ -36,7 +36,7 @@ fi
 if [[ $mode == bench ]]; then
     python3 -m venv "$work/venv"
     "$work/venv/bin/pip" install "$work"/client/dist/*.whl
-    "$work/venv/bin/python" "$QUORATE_ROOT/clients/conformance/benchmark.py" "$QUORATE_BIN" "${@:2}"
+    "$work/venv/bin/python" -B "$QUORATE_ROOT/clients/conformance/benchmark.py" "$QUORATE_BIN" "${@:2}"
     exit
 fi
 
