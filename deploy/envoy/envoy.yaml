@@ -1,5 +1,6 @@
-# Envoy on port 10000, before a backend on port 8080, asking the three nodes of deploy/local. See
-# docs/integrations/envoy.md. It believes the header x-tenant: in production, have an authentication filter set it.
+# Envoy listens on port 10000, forwards to a backend on port 8080, and asks the three nodes of deploy/local. See
+# docs/integrations/envoy.md. It trusts the header x-tenant, so in production have an authentication filter set it.
+# At its start, Envoy warns that the filters sse_to_metadata and aws_eventstream_parser are work in progress.
 static_resources:
   listeners:
     - name: api
@@ -26,7 +27,7 @@ static_resources:
                       domains: ["*"]
                       routes:
                         # Gemini can stream a JSON array, which json_usage would hold back. The next route takes all
-                        # other model calls, with the same settings.
+                        # other model calls. Change both routes alike.
                         - match: {safe_regex: {regex: "/llm/.*:streamGenerateContent"}}
                           route: &model_route {cluster: backend, timeout: 600s, idle_timeout: 600s}
                           metadata: &model_metadata
@@ -98,7 +99,7 @@ static_resources:
                       domain: edge
                       # Longer than a leader election.
                       timeout: 3s
-                      # false admits, uncounted, the requests that get no decision.
+                      # With false, requests that get no decision are admitted uncounted.
                       failure_mode_deny: true
                       status_on_error: {code: ServiceUnavailable}
                       enable_x_ratelimit_headers: DRAFT_VERSION_03

@@ -1,6 +1,8 @@
--- Runs twice in envoy.yaml. Before admission, it measures the prompt as the metadata quorate:estimate. After it, it
--- turns the usage that the filters extract into quorate:tokens. No script runs after a hang-up, so that value is always
--- what the call costs if it ends now. See docs/integrations/envoy.md.
+-- Counts the tokens of a model call; see docs/integrations/envoy.md. envoy.yaml runs this script twice:
+--
+-- 1. Before admission, it estimates the prompt, without attachments, and stores that in the metadata quorate:estimate.
+-- 2. After admission, it turns the usage that the filters extract into quorate:tokens. No script runs after a hang-up,
+--    so that value always says what the call costs if it ends now.
 local BYTES_PER_TOKEN = 4
 local MAX_PROMPT_TOKENS = 200000
 local MIN_ATTACHMENT_BYTES = 1000
@@ -58,7 +60,7 @@ local function prompt_tokens(body)
   -- The size of an attachment says little about its tokens.
   local text = body:gsub(";base64,[%w+/=\\]*", "")
   for _, field in ipairs({"data", "bytes"}) do text = text:gsub('"' .. field .. '"%s*:%s*"[%w+/=\\_-]*"', "") end
-  -- APIs have many more fields for one, so a long string of base64 counts only where text belongs.
+  -- APIs have many other fields for attachments, so a long base64 string counts only in a text field.
   text = text:gsub('()"([%w+/=\\_-]*)"', function(at, value)
     if #value < MIN_ATTACHMENT_BYTES or matches(text:sub(math.max(at - 40, 1), at), TEXT_KEYS) then return end
     -- Text without spaces has escapes, and base64 only that of the slash.

@@ -24,7 +24,7 @@ configure() {
     done
 }
 
-# Runs a verb, and leaves its JSON in $answer. An outage ends the hook as FAIL says.
+# Runs a subcommand, and leaves its JSON in $answer. An outage ends the hook as FAIL says.
 ledger() {
     answer=$(quorate --output json --timeout "$TIMEOUT" "$@") && return
     if [[ $FAIL == open && $answer == *',"outage":true}}' ]]; then

@@ -1,4 +1,4 @@
-# For a cluster with GPU types: pins a plain pod to one that has room. Fill it in as in webhook.yaml.
+# For a cluster with GPU types: selects a type with capacity for a plain pod. Fill it in as webhook.yaml explains.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
@@ -7,7 +7,7 @@ webhooks:
   - name: gpu-types.quorate.io
     admissionReviewVersions: [v1]
     sideEffects: None
-    # No limit depends on it.
+    # Limits are enforced even without this webhook.
     failurePolicy: Ignore
     reinvocationPolicy: IfNeeded
     timeoutSeconds: 10

@@ -1,4 +1,4 @@
-# For `quorate kube --queue-jobs quorate`, besides rbac.yaml. See docs/integrations/kubernetes-jobs.md.
+# For `quorate kube --queue-jobs quorate`, with rbac.yaml. See docs/integrations/kubernetes-jobs.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:
@@ -10,7 +10,7 @@ rules:
   - apiGroups: [""]
     resources: [events]
     verbs: [create]
-  # The pods of a preempted Job that outlast its notice.
+  # Deletes the pods of a preempted Job that outlast its notice.
   - apiGroups: [""]
     resources: [pods]
     verbs: [delete]

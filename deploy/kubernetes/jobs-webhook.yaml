@@ -1,4 +1,4 @@
-# Suspends the Jobs that queue. Fill in each webhook as in webhook.yaml. See docs/integrations/kubernetes-jobs.md.
+# Suspends the Jobs that queue. Fill it in as webhook.yaml explains. See docs/integrations/kubernetes-jobs.md.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:
@@ -31,7 +31,7 @@ webhooks:
         operations: [CREATE, UPDATE]
         resources: [jobs]
         scope: Namespaced
-  # Labels the new Jobs of a queued namespace, and takes the queue's marks off a copy of a queued Job.
+  # Labels the new Jobs of a queued namespace, and removes the queue's labels from a copy of a queued Job.
   - name: new-job.queue.quorate.io
     admissionReviewVersions: [v1]
     sideEffects: None

@@ -1,4 +1,4 @@
-# For `quorate kube --queue-pods quorate`, besides rbac.yaml.
+# For `quorate kube --queue-pods quorate`, with rbac.yaml. See docs/integrations/kubernetes-pods.md.
 apiVersion: rbac.authorization.k8s.io/v1
 kind: ClusterRole
 metadata:

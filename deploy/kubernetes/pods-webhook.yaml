@@ -1,4 +1,4 @@
-# Gates the pods that opt in to the queue. Fill in each webhook as in webhook.yaml.
+# Gates the pods that opt in to the queue. Fill it in as webhook.yaml explains.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:

@@ -1,4 +1,13 @@
-# `quorate kube` only reads.
+# The read-only service account of `quorate kube`. See docs/integrations/kubernetes.md.
+#
+# A pod that runs as this account needs no --kubeconfig. Elsewhere, write a kubeconfig:
+#
+#   umask 077
+#   kubectl -n quorate create token quorate-kube --duration 24h > token
+#   kubectl config view --minify --flatten > kubeconfig
+#
+# In the copy, replace all of users[0].user with `tokenFile: token`. Replace the token before it expires, which needs no
+# restart. Client certificates and exec plugins work too, but proxy-url and insecure-skip-tls-verify do not.
 apiVersion: v1
 kind: Namespace
 metadata:
@@ -18,7 +27,7 @@ rules:
   - apiGroups: [""]
     resources: [namespaces, pods, persistentvolumeclaims, services]
     verbs: [get, list, watch]
-  # The room of a pod is kept while its owner wants another.
+  # A pod's capacity is kept while its owner wants a replacement.
   - apiGroups: [apps]
     resources: [deployments, replicasets, statefulsets]
     verbs: [get]

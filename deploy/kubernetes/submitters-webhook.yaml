@@ -1,5 +1,6 @@
-# Writes the submitter on pods and pod templates, for namespaces whose scope ends in {user} or {label:KEY}.
-# Fill it in as webhook.yaml.
+# For namespaces whose scope ends in {user} or {label:KEY}, which refuse new pods without this webhook. It writes the
+# user's name into the annotation quorate.io/submitter of pods and pod templates, and overwrites a false one.
+# Fill it in as webhook.yaml explains.
 apiVersion: admissionregistration.k8s.io/v1
 kind: MutatingWebhookConfiguration
 metadata:

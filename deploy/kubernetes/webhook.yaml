@@ -1,3 +1,10 @@
+# Refuses objects that exceed a quota. See docs/integrations/kubernetes.md.
+#
+# Fill in the clientConfig of every webhook, here and in the other *-webhook.yaml files:
+#
+# - caBundle: the CA of --webhook-cert, from `base64 -w0 ca.crt`.
+# - path: with --webhook-secret-file, put the secret first, as in /SECRET/validate.
+# - If `quorate kube` runs outside the cluster, replace `service` with `url: https://HOST:8443/SECRET/PATH`.
 apiVersion: admissionregistration.k8s.io/v1
 kind: ValidatingWebhookConfiguration
 metadata:
@@ -6,18 +13,15 @@ webhooks:
   - name: quota.quorate.io
     admissionReviewVersions: [v1]
     sideEffects: NoneOnDryRun
-    # Ignore, with --fail open.
+    # With --fail open, use Ignore.
     failurePolicy: Fail
     timeoutSeconds: 10
     clientConfig:
-      # Outside the cluster, in place of the service: url: https://HOST:8443/SECRET/validate
       service:
         namespace: quorate
         name: quorate-kube
         port: 8443
-        # With --webhook-secret-file, every path begins with the secret: /SECRET/validate
         path: /validate
-      # The CA of --webhook-cert: base64 -w0 ca.crt
       caBundle: ""
     # The webhook and what it depends on must be able to start while it is down.
     namespaceSelector:
@@ -31,7 +35,7 @@ webhooks:
         operations: [CREATE, UPDATE]
         resources: [pods, pods/resize, persistentvolumeclaims, services]
         scope: Namespaced
-  # Tells the author of a workload what its pods would meet. Fill it in as the first, with its own path.
+  # Checks a workload's pod template, because its author does not see the errors and warnings of its pods.
   - name: owner.quota.quorate.io
     admissionReviewVersions: [v1]
     sideEffects: None

@@ -28,7 +28,7 @@ configure /etc/quorate/libvirt.env "instances vcpus memory_gb"
 
 domain=$(python3 -I -X utf8 "$here/domain.py" <<<"$xml")
 read -r uuid vcpus memory below <<<"$domain"
-# With the host: at the end of a migration, the source must not release the destination's hold.
+# The name includes the host, so that the source of a migration does not release the destination's hold.
 job=libvirt/$HOST/$uuid
 incoming=$STATE_DIR/$uuid
 
@@ -60,7 +60,7 @@ reconnect | attach)
     ;;
 release)
     rm -f "$incoming"
-    # A failure is only logged, and a success is not.
+    # libvirt logs only failures, so fail in an outage.
     FAIL=closed
     release "$job"
     ;;

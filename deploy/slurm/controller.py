@@ -125,7 +125,7 @@ class Controller:
         for job in jobs:
             gangs[self.prefix + job.id.split("+")[0]].append(job)
         pending = {name: gang for name, gang in gangs.items() if not any(job.has_started for job in gang)}
-        # Running jobs come first, so that their room is not granted to others.
+        # Running jobs come first, so that their capacity is not granted to others.
         for name in gangs.keys() - pending.keys():
             with self.isolated(name):
                 self.count(name, gangs[name], holds[name])
@@ -140,7 +140,7 @@ class Controller:
             self.hand_over(queue, self.overtake(queue, self.read_again(kept)))
 
     def line_up(self, queue: dict[str, Gang], holds: dict[str, list[Hold]], by_array: Counter[str]) -> dict[str, Hold]:
-        """Queues pending jobs in their order, and returns their holds. That of a job that needs none is empty."""
+        """Queues pending jobs in their order, and returns their holds. A job that needs none gets an empty hold."""
         kept: dict[str, Hold] = {}
         places, throttles, refused = order.Places(), dict[str, int](), set[object]()
         for name, gang in queue.items():

@@ -125,7 +125,7 @@ def renew(hold: Hold, seconds: float, force: bool) -> Hold:
 
 
 def stop_cost(hold: Hold, force: bool) -> None:
-    """Swaps a hold for one that keeps its room and its end, and costs nothing."""
+    """Swaps a hold for one that keeps its capacity and its end, and costs nothing."""
     # A new hold would escape the notice.
     if not hold["defer_cost"] and not is_reclaimed(hold):
         renew(hold | {"defer_cost": True}, max(seconds_left(hold), 1), force)

@@ -54,7 +54,7 @@ prolog_slurmctld)
     warn_of_requested_devices
     ;;
 epilog_slurmctld)
-    # A failure is only logged, and a success is not.
+    # Slurm logs only failures, so fail in an outage.
     FAIL=closed
     release "$job"
     ;;

@@ -1,5 +1,7 @@
 -- Holds every job until the controller has a grant for it; see docs/integrations/slurm.md.
 -- It runs under slurmctld's locks, so it never calls the ledger.
+-- If you already have a job_submit.lua, rename the two slurm_job_* functions below, and end yours by returning their
+-- results.
 
 -- A job is held by adding 100 years to its begin time, as in squeue.py. Priority 0 would not do: the owner can release
 -- a job that was submitted with --hold, and a later hold by the owner or an administrator would be lost.

@@ -25,7 +25,7 @@ LIMITS = re.compile(
 RIVALRY = re.compile(r"Licenses|AssocMaxJobsLimit|QOSMax\w+PerUser(Limit)?")
 # Reasons that a change of nodes, partitions or reservations lifts. Slurm also gives some for nodes that are only busy.
 CLOSURE = re.compile(r"ReqNodeNotAvail|Reservation\b|PartitionDown|Nodes required for job are DOWN")
-# A job that Slurm expects to start this soon keeps its room.
+# A job that Slurm expects to start this soon keeps its capacity.
 IMMINENT_SECONDS = 600
 
 
@@ -40,7 +40,7 @@ def annotate(jobs: list[Job]) -> None:
             current = fingerprint(job, found[1], running)
             job.note = f"{found[1]} [{current}]" if found[2] in (None, current) else ""
         job.is_stuck = job.note.startswith(STUCK)
-    # Otherwise each task of a stuck array would take the room in turn.
+    # Otherwise each task of a stuck array would take the capacity in turn.
     stuck = {request(job): job for job in pending if job.is_stuck}
     for job in pending:
         if job.is_held and not job.is_stuck and (twin := stuck.get(request(job))):
@@ -56,7 +56,7 @@ def hidden_request(job: Job) -> tuple[str, float]:
 
 
 def find_obstacle(job: Job, running: list[Job]) -> str:
-    """Slurm's reason for a job that it was given, if the job should give its room back."""
+    """Slurm's reason for a job that it was given, if the job should give its capacity back."""
     reason = job.fields["Reason"]
     # Slurm gives the reason of one partition, and another may still start the job.
     is_final = len(job.partitions) == 1

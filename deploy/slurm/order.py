@@ -72,7 +72,7 @@ def find_room(waiter: Hold, grants: list[Hold]) -> list[Hold]:
 
 
 def try_overtake(waiter: Hold, grants: list[Hold], *flags: str) -> Hold:
-    """Swaps grants for one to the waiter atomically, so that no other account gets their room. Empty if refused."""
+    """Swaps grants for one to the waiter atomically, so that no other account gets their capacity. Empty if refused."""
     for lines in offers(waiter):
         try:
             return exchange([waiter, *grants], lines, int(waiter["run_ms"]) / 1000 or inf, *flags)

@@ -58,7 +58,7 @@ def read_job_id(kind: str) -> str:
 
 
 def stop_cost() -> None:
-    """Tries once, since the job is COMPLETING meanwhile. The controller releases the room."""
+    """Tries once, since the job is COMPLETING meanwhile. The controller releases the capacity."""
     job_id, cluster = read_job_id("Epilog"), Cluster()
     name = cluster.prefix + job_id
     # Each component of a heterogeneous job has its own epilog.

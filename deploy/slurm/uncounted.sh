@@ -1,5 +1,5 @@
 # shellcheck shell=bash
-# The hooks' warnings of devices that no quota counts; see docs/integrations/jobs.md#slurm. None fails a hook.
+# Warnings about devices that no quota counts; see docs/integrations/jobs.md#slurm. They never fail a hook.
 
 # A prolog that hangs drains its node.
 slurm() { timeout 10 "$@"; }

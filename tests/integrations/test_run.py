@@ -39,7 +39,7 @@ def fill(nodes: Nodes) -> str:
 @pytest.mark.gate
 def test_the_commands_of_the_guide_work(node: Nodes, tmp_path: Path) -> None:
     output = run_guide("docs/integrations/jobs.md", node.env, tmp_path)
-    assert all(text in output for text in ("job train-7", "my turn", "pool/vision:vcpus=32"))
+    assert all(text in output for text in ("job train-7", "my turn", "pool/vision:concurrent_gpus=40"))
     assert (spent(node, "pool/vision"), holds(node)) == ("120", [])
 
 
