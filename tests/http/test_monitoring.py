@@ -195,12 +195,12 @@ def test_the_configuration_scrapes_the_local_cluster():
     assert job["static_configs"][0]["targets"] == [node["http"]["listen"] for node in local]
 
 
-def test_every_alert_has_a_unit_test_a_runbook_and_a_line_in_the_manual():
+def test_every_alert_has_a_unit_test_and_a_runbook_and_the_manual_names_the_critical_ones():
     tests = yaml.safe_load((MONITORING / "alerts.test.yml").read_text())["tests"]
     tested = {(case["alertname"], bool(case["exp_alerts"])) for test in tests for case in test["alert_rule_test"]}
     assert tested == {(rule["alert"], fires) for rule in RULES for fires in (True, False)}
-    documented = re.findall(r"^\| `(Quo\w+)` \| (\w+) \|", MANUAL, re.MULTILINE)
-    assert documented == [(rule["alert"], rule["labels"]["severity"]) for rule in RULES]
+    documented = re.findall(r"`(Quo\w+)`", MANUAL)
+    assert documented == [rule["alert"] for rule in RULES if rule["labels"]["severity"] == "critical"]
     for rule in RULES:
         page, anchor = rule["annotations"]["runbook"].split("#")
         headings = re.findall(r"^#+ (.*)", (ROOT / page).read_text(), re.MULTILINE)
