@@ -2,20 +2,16 @@
 
 import re
 import shutil
+import subprocess
 import time
-from collections.abc import Callable
 from pathlib import Path
 
 import pytest
 import requests
-from guide import blocks, run_next_month, run_script
+from guide import assert_prints, blocks, follow, run_guide, run_script
 from harness import PATIENCE, ROOT, eventually
 from nodes import Nodes
 
-BLOCK = r"^```[^\n]*\n((?:(?!```).*\n)*)```\n"
-STEP = re.compile(rf"(?m)^<!-- tested -->\n{BLOCK}(?:\s*<!-- output -->\n{BLOCK})?")
-END_OF_STEP = "-- end of step --"
-TIMES = r"\d{4}-\d\d-\d\dT[\d:.]+Z|(?<=retry-after: )\d+|(?<=;t=)\d+"
 DAY_SECONDS = 86_400
 # Pages whose own output blocks say all that is to be checked.
 EXAMPLES = (
@@ -50,6 +46,27 @@ EXAMPLES = (
     "reference/what-if",
     "start/concepts",
 )
+NEXT_MONTH_OF_A_CUSTOMER = """
+app() { quorate --token-file app.token "$@"; }
+seat() { app reserve customers/initech:seats=1 --commit --name "$1"; }
+seat cy
+app release --scope customers/initech --name ada
+seat dee
+seat ada   # all three are taken: exit code 3
+seat dee   # has a seat already: exit code 4
+
+app consume customers/initech:api_calls=1000
+app consume customers/initech:api_calls=500   # 400 of the credit are left: exit code 3
+app consume customers/initech:api_calls=200
+app scope update customers/initech --label tier=pro   # not permitted: exit code 6
+quorate --token-file shop.token scope update customers/initech --label tier=pro
+seat ada
+
+cp app.token old.token
+quorate auth key rotate app --overlap 1h --save-token app.token
+quorate --token-file old.token release --scope customers/initech --name bob
+app release --scope customers/initech --name cy
+"""
 
 
 def seconds_to_midnight() -> float:
@@ -63,30 +80,30 @@ def _within_one_day() -> None:
         time.sleep(left + 1)
 
 
-def pattern(line: str) -> str:
-    """A line of shown output, in which "…" is any text, and times and the width of columns may differ."""
-    text = re.sub(TIMES, "…", " ".join(line.split()))
-    return ".*".join(map(re.escape, text.split("…")))
-
-
-def follow(page: str, node: Nodes, cwd: Path) -> str:
-    """Runs the page in one shell. The lines of each output block must come, in order, from the commands above it."""
-    steps = STEP.findall((ROOT / page).read_text())
-    assert [commands for commands, _ in steps] == blocks(page)
-    assert [shown for _, shown in steps if shown] == blocks(page, "output")
-    script = "".join(f"{commands}echo; echo '{END_OF_STEP}'\n" for commands, _ in steps)
-    script = script.replace("127.0.0.1:7301", node.http[1]).replace("127.0.0.1:7101", node.grpc[1])
-    output = run_script(script, node.env | {"USER": "ada"}, cwd)
-    for (_, shown), printed in zip(steps, output.split(END_OF_STEP)[:-1], strict=True):
-        lines = (" ".join(line.split()) for line in printed.splitlines())
-        for promised in shown.splitlines():
-            assert any(re.fullmatch(pattern(promised), line) for line in lines), f"{page}: {promised}\n{printed}"
-    return output
+@pytest.fixture(scope="module")
+def python_client(tmp_path_factory: pytest.TempPathFactory) -> str:
+    """The folder of the package `quorate`, with its generated modules."""
+    folder = tmp_path_factory.mktemp("python") / "client"
+    build = 'set -e; source scripts/env.sh; source scripts/clients/python-env.sh; build_client "$0"'
+    subprocess.run(["bash", "-c", build, folder], cwd=ROOT, check=True)
+    return str(folder / "src")
 
 
 @pytest.mark.parametrize("page", EXAMPLES)
 def test_the_examples_print_what_the_page_shows(page: str, node: Nodes, tmp_path: Path) -> None:
     follow(f"docs/{page}.md", node, tmp_path)
+
+
+def test_the_readme_takes_and_releases_in_four_ways(node: Nodes, python_client: str, tmp_path: Path) -> None:
+    printed = run_guide("README.md", node.env, tmp_path, "first-session")
+    console = (ROOT / "README.md").read_text().split("```console\n")[1].split("```")[0]
+    assert_prints(re.sub(r"(?m)^\$ .*\n", "", console), printed)
+
+    node.env["PYTHONPATH"] = python_client
+    output = follow("README.md", node, tmp_path)
+    assert "\ntraining\n" in output
+    (allocation,) = node.json("hold", "list")["holds"]
+    assert f'{{"id":"{allocation["hold_id"]}","state":"committed"' in output
 
 
 @pytest.mark.gate
@@ -96,14 +113,13 @@ def test_the_tutorial_leads_from_an_empty_ledger_to_a_verified_export(node: Node
     assert node.json("quota", "get", "acme/web", "api_calls")["quota"]["counters"]["used"] == "3000"
 
 
-def test_a_customer_signs_up_changes_tiers_and_gets_an_exception(
-    closed: Callable[[str], Nodes], tmp_path: Path
-) -> None:
-    node = closed("")
+def test_a_customer_signs_up_changes_tiers_and_gets_an_exception(node: Nodes, tmp_path: Path) -> None:
     follow("docs/guides/saas-tiers.md", node, tmp_path)
+    node.env["QUORATE_TOKEN_FILE"] = str(tmp_path / "admin.token")
     assert "alert_resolved" in node.run("events", "list", "--kind", "alert_resolved", "--output", "json").stdout
 
-    run_next_month("docs/guides/saas-tiers.md", node, tmp_path)
+    node.restart_next_month()
+    run_script(NEXT_MONTH_OF_A_CUSTOMER, node.env, tmp_path)
     assert [hold["name"] for hold in node.json("hold", "list", "customers")["holds"]] == ["dee", "ada"]
     assert node.json("quota", "get", "customers/initech", "api_calls")["quota"]["counters"]["used"] == "1200"
     node.run("scope", "update", "customers/initech", "--label", "tier=trial")
@@ -122,28 +138,62 @@ def test_a_customer_signs_up_changes_tiers_and_gets_an_exception(
     assert limits() == {"seats": "4", "api_calls": "100000"}
 
 
-def test_an_api_is_limited_by_the_minute_and_by_the_day(node: Nodes, tmp_path: Path) -> None:
-    longest = seconds_to_midnight()
-    output = follow("docs/guides/rate-limits.md", node, tmp_path)
-    for_a_token, for_the_budget = map(int, re.findall(r"retry-after: (\d+)", output))
+def test_a_service_limits_its_users_from_python_and_curl(node: Nodes, python_client: str, tmp_path: Path) -> None:
+    node.env["PYTHONPATH"] = python_client
+    output = follow("docs/guides/own-service.md", node, tmp_path)
+    (for_a_token,) = map(int, re.findall(r"retry-after: (\d+)", output))
     assert 0 < for_a_token <= 60
+
+    node.env["QUORATE_TOKEN_FILE"] = str(tmp_path / "admin.token")
+    # curl exits with 0 after an error too.
+    assert '"state":"held"' in output
+    assert node.json("hold", "list", "app/ada")["holds"] == []
+    assert node.json("quota", "get", "app/ada", "api_calls")["quota"]["counters"]["used"] == "3"
+
+    read = ("--token-file", tmp_path / "service.token", "quota", "get", "app/ada", "exports")
+    node.run(*read, code=6)
+    node.run("auth", "grant", "service", "viewer", "app")
+    node.run(*read)
+
+
+def test_the_daily_budget_of_a_service_resets_and_its_denials_can_be_counted(node: Nodes) -> None:
+    (plan,) = blocks("docs/guides/own-service.md", "file limits.yaml")
+    plan = plan.replace("limit: 1000,", "limit: 3,")
+    node.run("apply", "-f", "-", stdin=plan)
+    node.run("consume", "app/ada:api_calls=3")
+
+    def call() -> requests.Response:
+        lines = [{"scope": "app/ada", "resource": "api_calls", "amount": 1}]
+        return requests.post(f"{node.api}/consume", json={"lines": lines}, timeout=PATIENCE)
+
+    longest = seconds_to_midnight()
+    for_the_budget = int(call().headers["Retry-After"])
     assert seconds_to_midnight() - 1 <= for_the_budget <= longest + 1
-    assert re.search(r"(?m)^ *20 429$", output), output
-    assert output.count("denied Consume") == 3, output
+
+    def follows_the_plan() -> None:
+        assert node.json("quota", "get", "app/ada", "api_calls")["quota"]["policy"].get("count_denials")
+
+    node.run("apply", "-f", "-", stdin=plan.replace("limit: 3,", "limit: 3, count_denials: true,"))
+    eventually(follows_the_plan)
+    assert [call().status_code for _ in range(20)] == [429] * 20
+    assert node.run("events", "list", "--kind", "denied").stdout.count("denied Consume") == 1
 
     node.restart_next_month()
-    node.run("consume", "api/acme:api_calls=5")
-    assert "period limit 5, used 5" in node.run("consume", "api/acme:api_calls=1", code=3).stderr
+    node.run("consume", "app/ada:api_calls=3")
+    assert "period limit 3, used 3" in node.run("consume", "app/ada:api_calls=1", code=3).stderr
 
 
 def test_resource_quotas_are_imported_shadowed_and_enforced(node: Nodes, tmp_path: Path) -> None:
     manifests = Path(shutil.copy(ROOT / "examples/kubernetes/quotas.yaml", tmp_path))
     output = follow("docs/guides/from-resourcequota.md", node, tmp_path)
     assert "only with --count deployments.apps" in output
-    assert output.count("applied: 8 changes") == 2, output
+    assert "shadow" not in node.run("quota", "list", "clusters/eu").stdout
     node.run("diff", "-f", tmp_path / "plan.yaml")
+    node.run("diff", "-f", manifests, "--under", "clusters/eu")
 
-    node.run("quota", "set", "clusters/eu/web", "vcpus", "--enforcement", "shadow")
+    head, scopes = node.run("export", "clusters/eu").stdout.split("\nscopes:")
+    scopes = re.sub(r"( +)limit: .*", r"\g<0>\n\1enforcement: shadow", scopes)
+    assert "applied: 8 changes" in node.run("apply", "-f", "-", stdin=f"{head}\nscopes:{scopes}").stdout
     node.run("apply", "-f", "-", "--under", "clusters/eu", stdin=manifests.read_text().replace("7500m", "9"))
     policy = node.json("quota", "get", "clusters/eu/web", "vcpus")["quota"]["policy"]
     assert (policy["limit"]["amount"], policy["enforcement"]) == ("9", "ENFORCEMENT_SHADOW")

@@ -1,6 +1,7 @@
 """A shared pool on the command line: its guide, its policies in files, and `reserve --wait`."""
 
 import json
+import os
 import re
 import signal
 import subprocess
@@ -11,7 +12,7 @@ from typing import Any
 
 import pytest
 import yaml
-from guide import run_guide, run_next_month
+from guide import run_guide, run_script
 from harness import PROGRAM, ROOT, eventually
 from jobs import TIMEOUT, events, holds, line
 from nodes import Nodes
@@ -19,6 +20,51 @@ from nodes import Nodes
 PLAN = ROOT / "examples/gpu-pool/plan.yaml"
 TABLE = ROOT / "examples/gpu-pool.csv"
 GPUS = "concurrent_gpus"
+# The reader of the guide has two terminals, and copies the id of the booking.
+BY_HAND = {
+    "-- sleep 3600\n": "-- sh -c 'echo >started; exec sleep 3600' &\nread -r <started\n",
+    "serving has its 8\n": "serving has its 8\nwait $!   # exit code 124\n",
+    "--until +2h\n": "--until +2h --output json >booking.json\n",
+    "BOOKING": "\"$(grep -oP '\"booking_id\":\\K\\d+' booking.json)\"",
+}
+# What the guide says without showing the commands.
+OTHER_TASKS = """
+speech() { quorate --token-file speech.token "$@"; }
+quorate --token-file vision.token reserve pool/vision/ada:{a100,concurrent}_gpus=24 --preemptible   # exit code 3
+quorate auth key create ops --role viewer --scope pool --save-token ops.token
+quorate --token-file ops.token queue list pool
+quorate --token-file ops.token hold list pool
+quorate --token-file ops.token cost report pool/vision --by month --by scope
+quorate events list --scope pool --kind preempted
+quorate alert put stuck --scope pool --on overdue
+for job in next either; do speech release --hold-key $job; done
+
+quorate auth role put planner view,book
+quorate auth key create planner --role planner --scope pool --save-token planner.token
+planner() { quorate --token-file planner.token "$@"; }
+planner booking create pool/serving:{h100,concurrent}_gpus=8 --until +2h --output json >booking.json
+booking=$(grep -oP '"booking_id":\\K\\d+' booking.json)
+planner booking extend "$booking" --until +3h
+planner booking cancel "$booking"
+"""
+NEXT_MONTH = """
+speech() { quorate --token-file speech.token "$@"; }
+cp speech.token old.token
+quorate auth key rotate speech --overlap 1h --save-token speech.token
+quorate --token-file old.token hold get --hold-key asr
+speech release --hold-key asr
+
+nightly() { speech reserve pool/speech:{a100,concurrent}_gpus=8 --for 8h --wait 1h --name nightly; }
+nightly
+nightly   # still running: exit code 4
+speech release --scope pool/speech --name nightly
+
+quorate --token-file vision.token release --hold-key train
+sed -i '/h100/ {s/guarantee: 16/guarantee: 12/; s/guarantee: 8}/guarantee: 12}/}' plan.yaml
+quorate apply -f plan.yaml
+sed -i 's/notice: 5m/notice: 5m, min_run: 30m/' plan.yaml
+quorate apply -f plan.yaml
+"""
 
 
 def sharing(nodes: Nodes, team: str) -> list[Any]:
@@ -45,9 +91,11 @@ def blocked(nodes: Nodes, *flags: str) -> Iterator[tuple[subprocess.Popen[bytes]
 
 
 @pytest.mark.gate
-def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Nodes], tmp_path: Path) -> None:
-    node = closed("")
-    output = run_guide("docs/guides/gpu-pool.md", node.env, tmp_path)
+def test_the_guide_borrows_reclaims_waits_and_books(node: Nodes, tmp_path: Path) -> None:
+    os.mkfifo(tmp_path / "started")
+    output = run_guide("docs/guides/gpu-pool.md", node.env, tmp_path, replace=BY_HAND)
+    node.env["QUORATE_TOKEN_FILE"] = str(tmp_path / "admin.token")
+    output += run_script(OTHER_TASKS, node.env, tmp_path)
     assert yaml.safe_load((tmp_path / "plan.yaml").read_text()) == yaml.safe_load(PLAN.read_text())
     assert re.findall(r"would displace hold \d+: ([^:]+):", output) == ["pool/vision/bob"], output
     assert re.search(r"(?m)^share +guaranteed 16, borrowed 12, idle 0", output), output
@@ -56,7 +104,7 @@ def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Node
         "a preemptible request would fit",
         "preempted with notice until",
         "reached its deadline",
-        "pool/vision/ada has no room for 24 concurrent_gpus",
+        "denied: pool/vision/ada  concurrent_gpus  hard limit 32",
         "serving has its 8",
         "alternative 1: pool/speech/lee:a100_gpus=8 pool/speech/lee:concurrent_gpus=8",
         "the launch is on",
@@ -73,7 +121,8 @@ def test_the_guide_borrows_reclaims_waits_and_books(closed: Callable[[str], Node
     for text in ("queued hold", "as claimant", "left the queue: timed out", "extended booking", "on overdue holds"):
         assert text in history, history
 
-    output = run_next_month("docs/guides/gpu-pool.md", node, tmp_path)
+    node.restart_next_month()
+    output = run_script(NEXT_MONTH, node.env, tmp_path)
     assert output.count("applied: ") == 2, output
     assert holds(node) == []
 
@@ -130,7 +179,7 @@ def test_flags_templates_and_tables_set_keep_and_clear_a_share(node: Nodes) -> N
     node.run("quota", "set", "pool/serving", GPUS, "--guarantee", "none", "--notice", "none")
     assert sharing(node, "serving") == ["", "", "", None]
     assert "these settings: notice;" in node.run("quota", "set", "pool", GPUS, "64", "--replace", "--preview").stdout
-    assert "--weight: " in node.run("quota", "set", "pool/serving", GPUS, "9", "--weight", "0", code=2).stderr
+    assert "--weight is 0" in node.run("quota", "set", "pool/serving", GPUS, "9", "--weight", "0", code=2).stderr
 
 
 def test_a_blocked_reserve_ends_by_a_signal_a_cancellation_its_deadline_or_its_grant(node: Nodes) -> None:
@@ -198,7 +247,7 @@ def test_a_hopeless_denial_and_an_unknown_key_give_the_right_advice(node: Nodes)
     node.run("reserve", f"pool/vision:{GPUS}=56", "--preemptible")
     denial = node.run("reserve", f"pool/speech:{GPUS}=17", code=3).stderr
     assert set(re.findall(r"waiting \w+ help", denial)) == {"waiting cannot help"}
-    assert "keys are per principal" in node.run("queue", "explain", "--hold-key", "other", code=None).stderr
+    assert "finds only your own holds" in node.run("queue", "explain", "--hold-key", "other", code=None).stderr
 
 
 def test_a_victim_that_must_confirm_is_shown_as_overdue(node: Nodes) -> None:
