@@ -83,7 +83,7 @@ def host(node: Nodes, tmp_path: Path) -> Host:
 @pytest.mark.gate
 def test_every_start_of_a_guest_is_decided_anew(host: Host) -> None:
     host.qemu("prepare start started")
-    assert "no room for 8 vcpus" in host.qemu("prepare", guest=2, code=1)
+    assert "requested 8: short by 8" in host.qemu("prepare", guest=2, code=1)
     host.qemu("stopped release", guest=2)
     assert host.holds() == guests("a", 1)
     host.qemu("stopped release")
@@ -143,14 +143,14 @@ def test_the_guide_installs_the_hook_where_debians_apparmor_profile_lets_it_run(
 @pytest.mark.gate
 def test_a_job_is_counted_over_all_its_nodes_and_again_when_requeued(host: Host) -> None:
     host.slurm("prolog_slurmctld")
-    assert "no room" in host.slurm("prolog_slurmctld", job=2, code=1)
+    assert "requested 8: short by 8" in host.slurm("prolog_slurmctld", job=2, code=1)
     host.slurm("epilog_slurmctld", job=2)
     assert host.holds() == {"slurm/hpc/1": {"vcpus": "8", "instances": "3"}}
     host.slurm("epilog_slurmctld")
     host.slurm("prolog_slurmctld", job=2, SLURM_JOB_RESTART_COUNT="1")
     host.set(LOG=str(host.directory / "log"))
     host.slurm("prolog_slurmctld", code=1, SLURM_JOB_RESTART_COUNT="1")
-    assert "no room" in (host.directory / "log").read_text()
+    assert "requested 8: short by 8" in (host.directory / "log").read_text()
     assert list(host.holds()) == ["slurm/hpc/2"]
 
 

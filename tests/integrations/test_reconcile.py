@@ -131,7 +131,7 @@ def test_mass_release_and_bad_inventories_change_nothing(acme: Nodes) -> None:
         ({"revision": 999}, 2, "only at"),
         ({"epoch_id": 7}, 4, "another epoch"),
         ({"apply": True}, 2, "apply"),
-        ({"items": [one, one]}, 2, "a second time"),
+        ({"items": [one, one]}, 2, 'names "c" twice'),
         ({"items": [one], "key_prefix": "vm-"}, 2, "key prefix"),
         ({"items": [item("c", "acme/web", vcpus=1)]}, 2, "not within acme/ml"),
         ({"items": [item("c", "acme/ml/typo", vcpus=1)]}, 1, "acme/ml/typo"),
@@ -183,7 +183,7 @@ def test_only_the_holds_of_the_caller_and_of_named_principals_are_repaired(acme:
     assert repair(owner_labels={"site": "here"}) == {"older": 1, "pod": 2, "listed": 3, "same": 4, "vm": 6}
     assert repair("--principal", "pods") == {"older": 1, "listed": 1, "vm": 6}
     assert repair(principals=["*"]) == {"listed": 1, "vm": 6}
-    assert "is no principal" in refusal(acme, inventory(acme) | {"principals": ["user:ada"]}, 2)
+    assert "is not a principal" in refusal(acme, inventory(acme) | {"principals": ["user:ada"]}, 2)
 
 
 def test_other_principals_holds_are_an_error_only_if_the_inventory_has_items(acme: Nodes) -> None:
