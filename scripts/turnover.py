@@ -1,7 +1,7 @@
 #!/usr/bin/env python3
 """Runs gateway calls on three closed nodes whose windows and retention are short, and samples them at each turnover.
 
-docs/operations/sizing.md has the method. The exit code is 1 if a call was refused or charged twice.
+docs/internals/node.md has the method. The exit code is 1 if a call was refused or charged twice.
 """
 
 import argparse

@@ -28,7 +28,7 @@ fn main() -> Result<(), Box<dyn Error>> {
             use tonic::Code;
             match reason {{ {codes} _ => Code::FailedPrecondition }}
         }}
-        /// The first words of a rejection's sentence.
+        /// The kind of a rejection, in a few words.
         pub fn label(reason: &str) -> &'static str {{
             match reason {{ {labels} _ => \"precondition failed\" }}
         }}"

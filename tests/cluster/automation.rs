@@ -77,7 +77,7 @@ async fn rules_reach_old_new_and_relabelled_scopes_and_leave_what_was_set_by_han
     shell.answer("rule delete pro").await;
     assert_eq!(limit(&shell, "acme/old").await, "2");
     for words in ["rule delete pro", "rule delete pro --scope acme"] {
-        shell.failure(words, 1, &["not found", "no rule pro"]).await;
+        shell.failure(words, 1, &["there is no rule pro"]).await;
     }
     verify(&shell).await;
 }

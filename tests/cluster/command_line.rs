@@ -96,7 +96,7 @@ async fn the_verbs_work_and_their_exit_codes_tell_how() {
     shell.failure("reserve acme/ml:memory_gb=1", 3, &["locked", "acme", "alice", "audit"]).await;
     shell.answer("quota unlock acme memory_gb").await;
     shell.failure("quota set acme memory_gb 90 --if-version 1", 4, &["version", "acme", "1", "3"]).await;
-    shell.failure("scope create acme", 4, &["scope acme is there already"]).await;
+    shell.failure("scope create acme", 4, &["error: scope acme already exists"]).await;
     shell.failure("scope get nowhere", 1, &["nowhere"]).await;
     shell.failure("reserve acme/ml:gravity=1", 1, &["gravity"]).await;
     shell

@@ -191,7 +191,7 @@ async fn an_unknown_name_or_a_limit_with_a_period_gets_one_hint() {
         ("quota set acme nvidia.com/gpu 8".to_owned(), "see: quorate resource list"),
         ("template get gold".to_owned(), "see: quorate template list"),
         ("scope get n/e".to_owned(), "see: quorate scope list"),
-        ("scope create n/e/w".to_owned(), "create its parents first, from the top: quorate scope create n"),
+        ("scope create n/e/w".to_owned(), "to create the missing parents too, add --parents"),
         ("scope create acme/e/w".to_owned(), "from the top: quorate scope create acme/e"),
         ("scope create acmee/w".to_owned(), "did you mean acme?"),
     ] {

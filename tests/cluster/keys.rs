@@ -118,7 +118,7 @@ async fn a_table_can_be_repeated_although_its_first_run_changes_its_plan() {
 
     let line = r#"{"transfer_quota": {"resource": "vcpus", "from": "a/b", "to": "a/c", "amount": 1, "until_from_now_ms": 5}}"#;
     let refused = shell.run(&format!("batch -f {}", file("c.jsonl", line))).await;
-    assert!(refused.code == Some(2) && refused.stderr.contains("until_ms: is missing"), "{refused:?}");
+    assert!(refused.code == Some(2) && refused.stderr.contains("until_ms is missing"), "{refused:?}");
 }
 
 #[tokio::test(flavor = "multi_thread")]
@@ -143,7 +143,7 @@ async fn every_verb_of_a_hold_takes_its_key_in_place_of_the_number() {
     assert!(then.contains("key pod/1"), "{then}");
     shell.failure("release --hold-key pod/1", 4, &["closed"]).await;
     for verb in ["release", "hold get"] {
-        shell.failure(&format!("{verb} --hold-key pod/2"), 1, &["not found", "pod/2"]).await;
+        shell.failure(&format!("{verb} --hold-key pod/2"), 1, &["no live hold", "pod/2"]).await;
         shell.failure(&format!("{verb} 4 --hold-key pod/1"), 2, &[]).await;
     }
     shell.failure(&format!("scope create x --key {}", "k".repeat(256)), 2, &["--key", "256 bytes"]).await;
@@ -204,7 +204,7 @@ async fn every_verb_of_a_hold_takes_its_name_and_the_events_verify() {
     let reserve = "reserve acme:vcpus=2 --ttl 1h --defer-cost --name zo\u{eb}";
     let named = "--scope acme --name zoe\u{308}";
     shell.answer(reserve).await;
-    shell.failure(reserve, 4, &["exists already", "until it ends"]).await;
+    shell.failure(reserve, 4, &["has the name", "until it ends"]).await;
     assert_eq!(shell.json(&format!("hold get {named}")).await["hold"]["name"], "zo\u{eb}");
     for verb in
         ["renew 2h", "resize acme:vcpus=5", "hold start-cost", "hold extend --for 3h", "commit", "release"]
@@ -212,7 +212,7 @@ async fn every_verb_of_a_hold_takes_its_name_and_the_events_verify() {
         shell.answer(&format!("{verb} {named}")).await;
     }
     for verb in ["release", "hold get"] {
-        shell.failure(&format!("{verb} {named}"), 1, &["not found", "no live hold at acme"]).await;
+        shell.failure(&format!("{verb} {named}"), 1, &["no live hold at acme"]).await;
         shell.failure(&format!("{verb} --name ada"), 2, &["--scope"]).await;
         shell.failure(&format!("{verb} 4 {named}"), 2, &[]).await;
     }

@@ -49,7 +49,7 @@ async fn a_cluster_that_cannot_decide_says_why_and_what_to_do() {
     let leader = cluster.leader().await;
     let all: Vec<_> = cluster.nodes.iter().map(Node::client_address).collect();
     (0..3).filter(|at| *at != leader).for_each(|at| cluster.nodes[at].kill());
-    says(&all[leader], "cluster status", 0, "2 of 3 members do not answer").await;
+    says(&all[leader], "cluster status", 0, "2 of 3 voters do not answer, so there is no quorum").await;
     for verb in ["scope create acme", "scope list"] {
         eventually("the missing quorum is named", async || {
             let stderr = at(&all.join(","), &format!("{verb} --timeout 700ms")).await.stderr;
@@ -75,15 +75,15 @@ async fn mistakes_are_named_as_they_were_typed_and_denials_can_be_found() {
     done(node, "quota set acme/ml vcpus 1").await;
 
     let past = "quota override acme/ai vcpus 9 --until 2020-01-01T00:00:00Z";
-    says(node, past, 2, "malformed: --until: is 2020-01-01T00:00:00.000Z, and it is 20").await;
+    says(node, past, 2, "error: --until is in the past (the time is now 20").await;
     let ttl = "quota set acme vcpus 4 --default-ttl 2h --max-ttl 1h";
-    says(node, ttl, 2, "--default-ttl: is 2 h, over --max-ttl of 1 h").await;
+    says(node, ttl, 2, "--default-ttl is 2 h, over --max-ttl of 1 h").await;
     for verb in ["events list --scope", "usage denials", "events tail --until-caught-up --scope"] {
         says(node, &format!("{verb} acme/mll"), 0, "there is no scope acme/mll; did you mean acme/ml?").await;
     }
     says(node, "events list --resource vcpu", 0, "there is no resource vcpu; did you mean vcpus?").await;
     says(node, "quota list acmee", 1, "there is no scope acmee\ndid you mean acme?").await;
-    says(node, "events list --kind dennied", 2, "--kind dennied: is no kind of event").await;
+    says(node, "events list --kind dennied", 2, "--kind dennied is not a kind of event").await;
 
     assert!(done(node, "events list --kind created --limit 1").await.contains("why: budget"));
     assert_eq!(revisions(&done(node, "events list --kind Denied").await), ["5", "8"]);
@@ -96,4 +96,43 @@ async fn mistakes_are_named_as_they_were_typed_and_denials_can_be_found() {
     );
     // Another scope has the path now.
     assert_eq!(revisions(&history("acme/ml vcpus --denials").await), ["10"]);
+}
+
+#[tokio::test(flavor = "multi_thread")]
+async fn a_newcomer_gets_one_sentence_and_the_flag_that_helps() {
+    let cluster = Cluster::of_three().await;
+    let node = &cluster.nodes[0].client_address();
+    says(node, "scope create acme/ml/ada", 1, "add --parents").await;
+    done(node, "scope create --parents acme/ml/ada --label tier=pro").await;
+    done(node, "scope create --parents acme/ml/bob").await;
+    assert_eq!(done(node, "scope list --label tier=pro").await.lines().count(), 2);
+    says(node, "scope create --parents acme/ml/ada", 4, "error: scope acme/ml/ada already exists").await;
+
+    done(node, "quota set acme memory_gb 20").await;
+    done(node, "reserve acme/ml/ada:memory_gb=16 --key first --name notebook").await;
+    assert_eq!(
+        at(node, "reserve acme/ml/bob:memory_gb=16").await.stderr,
+        "denied: acme  memory_gb  hard limit 20, used 0, held 16, requested 16: short by 12; waiting can help\n  \
+         to ask for more: quorate increase ask acme memory_gb 32 --reason TEXT\n"
+    );
+    says(node, "reserve acme:cpu=1", 1, "did you mean vcpus?").await;
+    says(node, "release --key first", 2, "use --hold-key").await;
+    says(
+        node,
+        "scope delete acme/ml/ada",
+        4,
+        "cannot delete acme/ml/ada: it has active holds (16 memory_gb)",
+    )
+    .await;
+    assert!(done(node, "usage view acme").await.contains("used+held"));
+    for words in ["events export -o -", "report compliance acme --format json -o -"] {
+        assert!(done(node, words).await.starts_with('{'), "{words}");
+    }
+
+    done(node, "reserve acme/ml/bob:memory_gb=8 --name queued --wait 1h --no-block").await;
+    for name in ["notebook", "queued"] {
+        let listed = done(node, &format!("hold list --include-waiters --name {name}")).await;
+        assert!(listed.lines().count() == 2 && listed.contains(name), "{listed}");
+        assert_eq!(revisions(&done(node, &format!("history job {name}")).await).len(), 1, "{name}");
+    }
 }

@@ -60,7 +60,7 @@ async fn every_spelling_of_a_name_is_one_name_on_every_door() {
             Ok(response) => response.results[0].message.clone(),
             Err(error) => error.to_string(),
         };
-        assert!(refusal.contains("commands[0].reserve.job: has the bidirectional"), "{refusal}");
+        assert!(refusal.contains("commands[0].reserve.job has the bidirectional"), "{refusal}");
     }
     let holds = shell.json(&format!("hold list {NFD} --job jo\u{308}b")).await;
     assert_eq!(holds["holds"].as_array().map(Vec::len), Some(6), "{holds}");

@@ -219,7 +219,7 @@ async fn a_tenant_learns_that_it_could_borrow_and_nothing_of_its_neighbour() {
     admin.ok("GrantRole", json!({"principal": "b", "role": "owner", "scope": "pool/b"})).await;
     for (caller, scope, text) in [
         (&admin, "pool/b", "9 concurrent_gpus would be guaranteed within pool,"),
-        (&b, "pool/b", "it does not fit the guarantees above the caller's subtree"),
+        (&b, "pool/b", "the change does not fit the guarantees above the caller's subtree"),
         (&b, "pool/b/x", "the guarantees of concurrent_gpus below pool/b would add up to 5,"),
     ] {
         let refused =

@@ -50,9 +50,9 @@ class Tenant:
             if "to borrow:" in denial:
                 assert not self.denial(*request, "--preemptible", "--check"), denial
                 self.followed["borrow"] += 1
-            asks = [shlex.split(line) for line in re.findall(r"(?:to ask|once that is approved): quorate (.*)", denial)]
+            asks = [shlex.split(line) for line in re.findall(r"(?:to ask for more|once that is approved): quorate (.*)", denial)]
             if not asks:
-                assert re.search("To get more|administrator", denial), denial
+                assert re.search(r"\n  to |waiting can help|fits at", denial), denial
                 return denial
             for ask in asks:
                 _, _, scope, resource, amount, *flags = ask

@@ -158,7 +158,7 @@ def issue(directory: Path, bundle: str, key: str, code: int) -> str:
     [
         (ROOT_CA, OTHER_CA, "goes with no certificate"),
         (Certificate("old", days=EXPIRED), None, "ca.pem expired"),
-        (ROOT_CA.for_node(1), None, "is no CA"),
+        (ROOT_CA.for_node(1), None, "is not a CA"),
     ],
 )
 def test_an_unfit_ca_issues_nothing(tmp_path: Path, ca: Certificate, owner: Certificate | None, cause: str) -> None:

@@ -429,7 +429,7 @@ def test_the_webhook_enforces_a_quota_and_never_blocks_its_own_namespace(release
     server.call("PUT", REGISTRATION, registration)
     try:
         eventually(create_pod, server, "training")
-        eventually(create_pod, server, "training", "?dryRun=All", "acme has no room for 3 vcpus")
+        eventually(create_pod, server, "training", "?dryRun=All", "acme vcpus hard limit")
     finally:
         server.call("DELETE", "/api/v1/namespaces/training/pods")
         server.kubectl("label", "namespace", "training", "quorate.io/scope-")

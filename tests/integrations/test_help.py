@@ -27,9 +27,14 @@ def test_the_help_shows_the_session_and_no_other_example(node: Nodes) -> None:
     # A long line would be wrapped, and could not be pasted.
     without_usage = (re.sub(r"(?s)\nUsage:.*?\n\n", "\n", page) for page in of_verbs)
     assert {line for page in without_usage for line in re.findall(r"(?m)^ +(quorate .*)", page)} == set(SESSION)
-    own, _ = node.run("quota", "set", "-h").stdout.split("\nGlobal options:")
-    assert "--soft" in own
-    assert "--endpoints" not in own
+
+
+def test_a_subcommand_shows_its_examples_first_and_no_global_options(node: Nodes) -> None:
+    examples, options = node.run("quota", "set", "--help").stdout.split("\nUsage:")
+    assert "\n  quorate quota set " in examples
+    assert "--soft" in options
+    assert "--timeout" not in options
+    assert "--timeout" in node.run("--help").stdout
 
 
 def test_the_examples_run_in_order(node: Nodes, tmp_path: Path) -> None:

@@ -28,7 +28,7 @@ def test_namespaces_share_a_quota_from_admission_to_release(kube: Kube, node: No
 
     before = events(node)
     annotated.create(pod("4"), "?dryRun=All")
-    assert "no room" in refusal(annotated.try_create(pod("5"), "?dryRun=All"))
+    assert "exceeded quota" in refusal(annotated.try_create(pod("5"), "?dryRun=All"))
     kube.namespace(None).create(pod("100"))
     assert events(node) == before
 
@@ -41,7 +41,7 @@ def test_namespaces_share_a_quota_from_admission_to_release(kube: Kube, node: No
     assert (hold["consumer"], hold["job"], hold["expires_at_ms"]) == ("kube/eu", f"pods/{annotated.name}/first", 0)
 
     denial = kube.server.kubectl("create", "-n", labelled.name, "-f", "-", stdin=json.dumps(pod("2")), code=1).stderr
-    for part in ("Forbidden", "exceeded quota", "no room for 2 vcpus", "limit 4", "used 2.5", "short by 0.5"):
+    for part in ("Forbidden", "exceeded quota", "vcpus hard limit 4", "requested 2", "used 2.5", "short by 0.5"):
         assert part in denial
     assert labelled.pods() == []
 
@@ -69,7 +69,7 @@ def test_the_role_and_the_configuration_of_the_guide_work(kube: Kube, node: Node
     trainer["spec"]["containers"][0]["resources"]["limits"] = {"amd.com/gpu": "3"}
     namespace.create(trainer)
     settles(node, instances=2, concurrent_gpus=3, bandwidth_mbps=0)
-    assert "no room for 1 instances" in refusal(namespace.try_create(pod("1")))
+    assert " instances hard limit" in refusal(namespace.try_create(pod("1")))
     kube.server.call("DELETE", older)
     settles(node, instances=1)
     refusal(kube.namespace("other").try_create(pod("1")))

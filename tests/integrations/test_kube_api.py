@@ -59,7 +59,7 @@ def test_a_pod_that_runs_unseen_keeps_its_hold(kube: Kube, node: Nodes) -> None:
         kube.server.call("PATCH", f"{path}/resize", {"spec": {"containers": [container("main", "4")]}})
         eventually(renewed_past_its_ttl)
         assert usage(node) == ("0", "4")
-        assert "no room" in refusal(namespace.try_create(pod("1")))
+        assert "exceeded quota" in refusal(namespace.try_create(pod("1")))
         proxy.refusals.clear()
         settles(node, vcpus=4)
     assert len(events(node, "--kind", "reserved")) == 2

@@ -56,7 +56,7 @@ class Churn:
                     self.peak = max(self.peak, len(self.live))
                     self.created[namespace] += 1
                 elif response.status_code not in (429, 500, 503):
-                    assert "no room" in refusal(response)
+                    assert "exceeded quota" in refusal(response)
                     self.denials += 1
                     if self.live and self.denials % 3 == 0:
                         victim = self.live.pop(random.randrange(len(self.live)))

@@ -154,7 +154,7 @@ def test_object_counts_devices_and_priority_classes_agree_and_are_enforced(both:
     for resource, body in bodies.items():
         both.limit(resource, 1)
         paths.append(both.create(body))
-        assert f"has no room for 1 {resource}" in refusal(both.namespace.try_create(body))
+        assert f" {resource} hard limit" in refusal(both.namespace.try_create(body))
     both.create(bound("2", priorityClassName="golden"))
     both.agree(dict.fromkeys(bodies, 1) | {"pods": 2})
     for path in paths:
@@ -209,7 +209,7 @@ def test_entering_a_quota_scope_needs_room(both: Both) -> None:
     both.start({"@Terminating": ["pods"]})
     both.limit("pods@Terminating", 0)
     path, deadline = both.create(bound("1")), {"spec": {"activeDeadlineSeconds": 60}}
-    assert "no room for 1 pods@Terminating" in refusal(both.kube.server.call("PATCH", path, deadline, check=False))
+    assert " pods@Terminating hard limit" in refusal(both.kube.server.call("PATCH", path, deadline, check=False))
 
 
 @pytest.mark.parametrize("is_sidecar", [False, True])
@@ -245,10 +245,10 @@ def test_a_resize_agrees_in_every_state(both: Both, is_sidecar: bool) -> None:
         both.agree({"requests.cpu": requested, "limits.cpu": limited})
     # The verdict on 9 CPUs says nothing about 5.
     both.limit("vcpus", 4)
-    assert "no room for 4 vcpus" in refusal(resize(5))
+    assert " vcpus hard limit" in refusal(resize(5))
     # Older kubelets report no generation.
     both.patch(f"{path}/status", status={"conditions": [condition | {"observedGeneration": None}]})
-    assert "no room for 4 vcpus" in refusal(resize(5))
+    assert " vcpus hard limit" in refusal(resize(5))
 
 
 def test_a_deleted_pod_counts_until_it_is_past_its_grace(both: Both) -> None:

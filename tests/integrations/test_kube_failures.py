@@ -64,7 +64,7 @@ def test_failing_open_admits_with_a_warning_and_counts_later(kube: Kube, node: N
     assert kube.metric('admissions_total{outcome="failed_open"}') == 1
     node.start()
     settles(node, vcpus=5)
-    assert "no room" in refusal(namespace.try_create(pod("1")))
+    assert "exceeded quota" in refusal(namespace.try_create(pod("1")))
 
 
 def test_failing_open_admits_nothing_that_is_rejected(kube: Kube, node: Nodes) -> None:

@@ -62,11 +62,11 @@ def test_equal_selectors_limit_one_resource_and_malformed_ones_are_refused(node:
     [quota] = node.json("quota", "list", "acme/shop")["quotas"]
     assert (quota["resource"], quota["policy"]["limit"]["amount"]) == ("requests.cpu@PriorityClass/a+b", "1.5")
     for spec, problem in [
-        (selecting(), "operator: is missing"),
-        (selecting(operator="in"), 'operator: is "in"; write In, NotIn, Exists or DoesNotExist'),
-        (selecting(operator="NotIn"), 'operator: is "NotIn", which needs values'),
-        (selecting(operator="Exists", values=["a"]), 'operator: is "Exists", which takes no values'),
-        (selecting(scopeName="BestEffort", operator="In"), 'operator: is "In", but BestEffort takes only Exists'),
-        (selecting(value="a"), "value: is no field of an expression, which has scopeName, operator, values"),
+        (selecting(), "operator is missing"),
+        (selecting(operator="in"), 'operator is "in"; write In, NotIn, Exists or DoesNotExist'),
+        (selecting(operator="NotIn"), 'operator is "NotIn", which needs values'),
+        (selecting(operator="Exists", values=["a"]), 'operator is "Exists", which takes no values'),
+        (selecting(scopeName="BestEffort", operator="In"), 'operator is "In", but BestEffort takes only Exists'),
+        (selecting(value="a"), "value is an unknown field; an expression has scopeName, operator, values"),
     ]:
         assert apply(node, spec, code=2) == [f"spec.scopeSelector.matchExpressions.{problem}"]

@@ -48,7 +48,7 @@ def queue_all(namespace, **terms):
 def test_each_submitter_has_a_limit_and_cannot_pose_as_another(pool, vision):
     forged = {"annotations": {SUBMITTER: "bob"}}
     pod = submit(vision, "ada", gpu_pod(2, **forged)).json()
-    assert "pool/vision/ada has no room" in refusal(submit(vision, "ada", gpu_pod(2, **forged), check=False))
+    assert "pool/vision/ada concurrent_gpus hard limit" in refusal(submit(vision, "ada", gpu_pod(2, **forged), check=False))
     changed = vision.server.call("PATCH", path_of(pod), {"metadata": forged}, user="ada", check=False)
     assert "cannot change" in refusal(changed)
     submit(vision, "https://id.example#bob", gpu_pod(1))

@@ -175,7 +175,7 @@ def test_a_service_outlives_its_booking(live_kube, node, is_queued, is_repeated)
         for body in bare, gpu_pod(1, **owned):
             assert f"booking {booking}" in refusal(vision.try_create(body))
         large = gpu_pod(8, **owned) | {"spec": pod_spec(8) | {"restartPolicy": "Always"}}
-        assert "no room" in refusal(vision.try_create(large))
+        assert "exceeded quota" in refusal(vision.try_create(large))
         assert "is not open" in vision.try_create(large | {"spec": bare["spec"]}).headers["Warning"]
     assert pool.forced() == []
 

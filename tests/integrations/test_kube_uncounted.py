@@ -58,7 +58,7 @@ def test_the_user_and_the_log_are_warned_and_the_advice_enforces_the_limit(kube,
     kube.kill()
     kube.log.unlink()
     kube.start("--token", token, "--config", config)
-    assert "no room for 1000 gpus" in refusal(vision.try_create(gpu_pod(1000)))
+    assert "requested 1000" in refusal(vision.try_create(gpu_pod(1000)))
     for body in (gpu_pod(1), cron_job(gpu_pod(1)), pod_with("amd.com/gpu"), claiming):
         assert warnings(vision, body) == ""
 
@@ -97,7 +97,7 @@ def test_under_a_gpu_quota_whole_gpus_count_and_other_gpus_are_refused_until_the
     for device in "nvidia.com/gpu", "amd.com/gpu", "gpu.intel.com/xe", "nvidia.com/hostdev":
         pool.create(pod_with(device))
     settles(node, "pool", concurrent_gpus=3)
-    assert "no room for 1 concurrent_gpus" in refusal(pool.try_create(pod_with("amd.com/gpu")))
+    assert " concurrent_gpus hard limit" in refusal(pool.try_create(pod_with("amd.com/gpu")))
     for device in mig, "nvidia.com/gpu.shared", "example.com/vgpu":
         for body in pod_with(device), cron_job(pod_with(device)):
             assert f"which cannot count requests.{device}" in refusal(pool.try_create(body))

@@ -330,18 +330,18 @@ def test_input_that_would_give_a_wrong_pool_is_refused(node: Nodes) -> None:
             queue("a", group("x.io/y", 1, "a"), group("x.io/y.a", 1)),
             queue("b", group("x.io/y", 1, "b")),
         ],
-        "cpu of standard is said twice (ClusterQueue a)": [queue("a", cpu, cpu)],
+        "cpu of standard is given twice (ClusterQueue a)": [queue("a", cpu, cpu)],
         "contradicts cohortName": [queue("a", cohort="p", cohortName="q")],
         "did you mean cohortName?": [queue("a", cohortname="p")],
         "did you mean parentName?": [cohort("a", cohort="p")],
         "did you mean ClusterQueue?": [manifest("Clusterqueue", "a")],
-        "borowingLimit: is no field": [queue("a", group("cpu", 1, borowingLimit=1))],
-        "nominalQuota: is missing": [queue("a", group("cpu", None))],
+        "borowingLimit is an unknown field": [queue("a", group("cpu", 1, borowingLimit=1))],
+        "nominalQuota is missing": [queue("a", group("cpu", None))],
         'nominalQuota: "many"': [queue("a", group("cpu", "many"))],
         "negative": [queue("a", group("cpu", 2, borrowingLimit=-1), cohortName="p")],
         "fairSharing.weight": [queue("a", fairSharing={"weight": -1})],
         "memory must be in both": [queue("a", cpu | {"coveredResources": ["cpu", "memory"]})],
-        "is no Kubernetes name": [queue("a/b")],
+        "is not a Kubernetes name": [queue("a/b")],
     }
     for message, objects in refusals.items():
         assert message in apply(node, [queue("ok", cpu), *objects], code=2)

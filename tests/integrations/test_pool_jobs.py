@@ -83,7 +83,7 @@ def test_the_first_alternative_that_fits_is_granted_and_named(pool: Nodes, consu
         assert f"alternative 2: {A100}=16 acme/ml:api_calls=1\n" in run(consumer, f"{request} {flag}")
     assert "alternative 2" in run(consumer, "hold get --hold-key k")
     run(consumer, request, 3)
-    assert f"--or {WEB}=1: must name the same scopes" in run(pool, f"reserve {H100}=1 --or {WEB}=1", 2)
+    assert f"--or {WEB}=1 must name the same scopes" in run(pool, f"reserve {H100}=1 --or {WEB}=1", 2)
     run(consumer, f"reserve {H100}=1 --or {A100}=1,", 2)
     run(pool, "scope create acme/cn=a,ou=b")
     run(pool, "reserve acme/cn=a,ou=b:h100=9 --or acme/cn=a,ou=b:api_calls=1")

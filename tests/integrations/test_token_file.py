@@ -93,3 +93,23 @@ def test_a_pipe_will_do_and_an_unusable_file_is_a_usage_error(acme: Nodes, path:
         assert "secret" not in told
     path.unlink()
     assert "No such file" in acme.run("auth", "whoami", "--token-file", path, code=2).stderr
+
+
+def test_a_new_token_is_saved_and_never_lost(acme: Nodes, tmp_path: Path) -> None:
+    file = tmp_path / "ci.token"
+    create = ("auth", "key", "create", "--role", "consumer", "--scope", "acme", "--save-token")
+    acme.run(*create, file, "ci", "--preview")
+    assert not file.exists()
+    assert "qrt_" not in acme.run(*create, file, "ci").stdout
+    assert file.stat().st_mode & 0o777 == 0o600
+    first = file.read_text()
+
+    assert "already exists" in acme.run(*create, file, "other", code=2).stderr
+    acme.run("auth", "key", "rotate", "missing", "--save-token", file, code=1)
+    assert file.read_text() == first
+    acme.run("auth", "key", "rotate", "ci", "--save-token", file)
+    assert file.read_text() != first
+    assert acme.json("--token-file", file, "auth", "whoami")["principal"] == "ci"
+
+    printed = acme.run(*create, tmp_path / "missing" / "other.token", "other", code=1).stdout.split()[-1]
+    assert acme.json("--token", printed, "auth", "whoami")["principal"] == "other"

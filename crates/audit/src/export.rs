@@ -230,7 +230,7 @@ impl<'a> Chunks<'a> {
                     return Err(unreadable(
                         Form::Json,
                         next,
-                        format!("this is no export of events: {cause}"),
+                        format!("this is not an export of events: {cause}"),
                     ));
                 }
             }

@@ -64,7 +64,12 @@ pub fn closest<'a>(written: &str, names: impl IntoIterator<Item = &'a str>) -> O
     }
     let written = written.trim().to_lowercase();
     let scored = names.into_iter().map(|name| (strsim::osa_distance(&written, name), name));
-    scored.filter(|(distance, name)| *distance <= (name.len() / 3).clamp(1, 3)).min().map(|(_, name)| name)
+    let is_near = |(distance, name): &(usize, &str)| {
+        // `soft_limit` means `soft`.
+        *distance <= (name.len() / 3).clamp(1, 3)
+            || written.strip_prefix(name).is_some_and(|rest| rest.starts_with('_'))
+    };
+    scored.filter(is_near).min().map(|(_, name)| name)
 }
 
 #[cfg(test)]

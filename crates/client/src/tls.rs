@@ -22,7 +22,7 @@ pub(super) struct Tls(Arc<ClientConfig>);
 
 fn certificates(what: &str, pem: &[u8]) -> Result<Vec<CertificateDer<'static>>, ClientError> {
     let all = CertificateDer::pem_slice_iter(pem).collect::<Result<Vec<_>, _>>();
-    all.ok().filter(|all| !all.is_empty()).ok_or_else(|| invalid(what, "it is no certificate in PEM"))
+    all.ok().filter(|all| !all.is_empty()).ok_or_else(|| invalid(what, "it is not a certificate in PEM"))
 }
 
 impl Tls {
@@ -45,7 +45,7 @@ impl Tls {
             Some((chain, key)) => {
                 let key = PrivateKeyDer::from_pem_slice(key);
                 let key =
-                    key.map_err(|_| invalid("client key", "it is no unencrypted private key in PEM"))?;
+                    key.map_err(|_| invalid("client key", "it is not an unencrypted private key in PEM"))?;
                 let config = builder.with_client_auth_cert(certificates("client certificate", chain)?, key);
                 config.map_err(|error| invalid("client key", error))?
             }

@@ -63,7 +63,7 @@ fn split(mut rest: &[u8]) -> Result<Vec<&[u8]>, Corrupt> {
     let mut events = Vec::new();
     while let Some((&tag, after)) = rest.split_first() {
         if tag != EVENT {
-            return Err(Corrupt::new(WHAT, format!("{tag} is no tag of an event")));
+            return Err(Corrupt::new(WHAT, format!("{tag} is not a tag of an event")));
         }
         rest = after;
         let length = decode_varint(&mut rest).map_err(|error| Corrupt::new(WHAT, error))?;

@@ -30,7 +30,7 @@ pub fn encode_sum(sum: Sum) -> String {
 
 pub(crate) fn decode_signed(text: &str) -> Result<Sum, Corrupt> {
     if text.is_empty() { Some(Sum::ZERO) } else { Sum::parse(text) }
-        .ok_or_else(|| Corrupt::new(WHAT, "an amount is no number"))
+        .ok_or_else(|| Corrupt::new(WHAT, "an amount is not a number"))
 }
 
 pub(crate) fn decode_sum(text: &str) -> Result<Sum, Corrupt> {

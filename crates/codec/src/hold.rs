@@ -56,7 +56,7 @@ pub(super) fn decode_state(state: i32) -> Result<HoldState, Corrupt> {
         Ok(v1::HoldState::Released) => Ok(HoldState::Released),
         Ok(v1::HoldState::Expired) => Ok(HoldState::Expired),
         Ok(v1::HoldState::Unspecified | v1::HoldState::Waiting) | Err(_) => {
-            Err(Corrupt::new("a hold", format!("{state} is no state of a hold")))
+            Err(Corrupt::new("a hold", format!("{state} is not a state of a hold")))
         }
     }
 }

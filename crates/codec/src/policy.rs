@@ -31,11 +31,10 @@ pub(super) fn decode_new_terms(field: &str, message: &v1::Policy) -> Result<NewP
         text => number::parse(&format!("{field}.{name}"), text).map(Some),
     };
     let duration = |milliseconds: u64| (milliseconds != 0).then_some(milliseconds);
-    let enforcement = decode_enforcement(message.enforcement).ok_or_else(|| {
-        Malformed::new(format!("{field}.enforcement"), "is not one of those that are known")
-    })?;
+    let enforcement = decode_enforcement(message.enforcement)
+        .ok_or_else(|| Malformed::new(format!("{field}.enforcement"), "has an unknown value"))?;
     let on_reduce = decode_on_reduce(message.on_reduce)
-        .ok_or_else(|| Malformed::new(format!("{field}.on_reduce"), "is not one of those that are known"))?;
+        .ok_or_else(|| Malformed::new(format!("{field}.on_reduce"), "has an unknown value"))?;
     let policy = NewPolicy {
         limit: NewLimit::default(),
         soft: decimal("soft", &message.soft)?,

@@ -143,7 +143,7 @@ fn encode_conflict(rejection: &Rejection) -> Reason {
                 rejection: Some(Box::new(encode(rejection))),
             }))
         }
-        _ => unreachable!("it is no conflict"),
+        _ => unreachable!("it is not a conflict"),
     }
 }
 
@@ -316,7 +316,7 @@ fn decode_conflict(reason: Reason) -> Result<Rejection, Corrupt> {
             command: reason.command.into(),
             rejection: Box::new(decode(*required(reason.rejection, WHAT, "rejection")?)?),
         },
-        _ => unreachable!("it is no conflict"),
+        _ => unreachable!("it is not a conflict"),
     })
 }
 
@@ -446,7 +446,7 @@ fn decode_rule(rule: i32) -> Result<Rule, Corrupt> {
         Ok(v1::Rule::LendingLimit) => Ok(Rule::LendingLimit),
         Ok(v1::Rule::Earmarked) => Ok(Rule::Earmarked),
         Ok(v1::Rule::Unspecified | v1::Rule::Hidden) | Err(_) => {
-            Err(Corrupt::new(WHAT, format!("{rule} is no rule")))
+            Err(Corrupt::new(WHAT, format!("{rule} is not a rule")))
         }
     }
 }

@@ -78,7 +78,7 @@ pub(super) fn decode_earmark(earmark: i32) -> Result<Option<Earmark>, Corrupt> {
         Ok(v1::Earmark::Claim) => Ok(Some(Earmark::Claim)),
         Ok(v1::Earmark::DependentClaim) => Ok(Some(Earmark::DependentClaim)),
         Ok(v1::Earmark::Head) => Ok(Some(Earmark::Head)),
-        Err(_) => Err(Corrupt::new(WHAT, format!("{earmark} is no earmark"))),
+        Err(_) => Err(Corrupt::new(WHAT, format!("{earmark} is not an earmark"))),
     }
 }
 
@@ -122,11 +122,11 @@ pub(super) fn encode_cause(cause: Option<NoticeCause>) -> i32 {
 
 pub(super) fn decode_cause(cause: i32) -> Result<Option<NoticeCause>, Corrupt> {
     let found = CAUSES.iter().find(|pair| i32::from(pair.1) == cause);
-    found.map(|pair| pair.0).ok_or_else(|| Corrupt::new("a notice", format!("{cause} is no cause")))
+    found.map(|pair| pair.0).ok_or_else(|| Corrupt::new("a notice", format!("{cause} is not a cause")))
 }
 
 pub(super) fn decode_alternative(position: u32) -> Result<u8, Corrupt> {
-    position.try_into().map_err(|_| Corrupt::new("a hold", format!("{position} is no alternative")))
+    position.try_into().map_err(|_| Corrupt::new("a hold", format!("{position} is not an alternative")))
 }
 
 pub(super) fn encode_job(terms @ JobTerms { run, .. }: &JobTerms) -> Option<v1::JobTerms> {

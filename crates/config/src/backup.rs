@@ -75,7 +75,7 @@ impl BackupSettings {
             ("s3_checksum", *s3_checksum),
         ] {
             if is_folder && is_set {
-                add(key, "is set, but the destination is no s3://BUCKET/PREFIX".to_owned());
+                add(key, "is set, but the destination is not like s3://BUCKET/PREFIX".to_owned());
             }
         }
         if let Some((bucket, prefix)) = self.bucket() {

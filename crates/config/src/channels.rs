@@ -161,7 +161,7 @@ impl ChannelSettings {
         check(
             self.to_label.is_some() && self.group == Some(true),
             "group",
-            "does not go with to_label, because a group would show one user's alerts to another",
+            "cannot be combined with to_label, because a group would show one user's alerts to another",
         );
     }
 

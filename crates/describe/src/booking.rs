@@ -8,7 +8,7 @@ pub(super) fn refusal(refusal: &v1::rejection::Unbookable) -> Vec<String> {
     let conflict = |conflict: &v1::rejection::BookingConflict| {
         let v1::rejection::BookingConflict { limit, booked, holds, requested, .. } = conflict;
         format!(
-            "{} has no room for {requested} at {}: limit {limit}, booked {booked}{}, in holds {holds}{}",
+            "{} does not have {requested} available at {}: limit {limit}, booked {booked}{}, in holds {holds}{}",
             name(conflict.quota.as_ref()),
             utc(conflict.at_ms),
             ids("booking", &conflict.booking_ids),
@@ -33,7 +33,7 @@ pub(super) fn of_denial(blocking: &v1::Blocking) -> String {
         (end, 0) if matches!(blocking.rule(), v1::Rule::Cap | v1::Rule::LabelCap) => {
             format!("; the window ends at {}", utc(end))
         }
-        (end, 0) => format!("; the period turns at {}", utc(end)),
+        (end, 0) => format!("; the period resets at {}", utc(end)),
         (_, at) => format!(
             "; booked at {}{}: a shorter time to live may fit",
             utc(at),

@@ -13,19 +13,32 @@ mod malformed;
 mod replay;
 #[cfg(test)]
 mod samples;
+mod stored;
 mod time;
 
 use quorate_base::reason;
 use quorate_proto::v1;
 use quorate_proto::v1::rejection::Reason;
 
-pub use self::malformed::{problem_text, with_readable_times};
+pub use self::malformed::{malformed_sentence, problem_text};
 pub use self::replay::replayed_denial;
+use self::stored::reworded;
 pub use self::time::{distance, span_text, utc};
 
 /// All of it in one line: "denied: acme/ml  memory_gb  hard limit 20, …".
 pub fn sentence(rejection: &v1::Rejection) -> String {
-    format!("{}: {}", label(rejection), reasons(rejection).join("; "))
+    let reasons = reasons(rejection).iter().map(|it| it.trim_start()).collect::<Vec<_>>().join("; ");
+    match prefix(rejection) {
+        Some(prefix) => format!("{prefix}: {reasons}"),
+        None => reasons,
+    }
+}
+
+/// The label of a denial or a refusal of access. The sentences of other rejections need none.
+pub fn prefix(rejection: &v1::Rejection) -> Option<&'static str> {
+    let is_refusal =
+        matches!(reason_of(rejection), Some(reason::PERMISSION_DENIED | reason::UNAUTHENTICATED));
+    (is_denial(rejection) || is_refusal).then(|| label(rejection))
 }
 
 /// What kind of refusal it is, in a word or two: "denied", "locked".
@@ -105,18 +118,16 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
             let none = |quota| {
                 let quota = name(Some(quota));
                 // The rejection does not say whether a quota above would have served.
-                format!(
-                    "{quota} has no quota of its own (using it takes one here or above, which may be unlimited)"
-                )
+                format!("{quota} has no quota of its own; set one with: quorate quota set {quota} LIMIT")
             };
             unknown.quotas.iter().map(none).collect()
         }
         Some(Reason::HoldTooSmall(small)) => {
             small.lines.iter().map(|line| too_small(small.hold_id, line)).collect()
         }
-        Some(Reason::InUse(in_use)) => in_use.taken.iter().map(taken).collect(),
+        Some(Reason::InUse(in_use)) => in_use.taken.iter().map(undeletable).collect(),
         Some(Reason::OnLoan(loans)) => {
-            let loan = |id| format!("transfer {id} has not gone back yet");
+            let loan = |id| format!("loan {id} has not been returned yet; cancel it first");
             loans.transfer_ids.iter().map(loan).collect()
         }
         Some(Reason::Locked(locked)) => locked.locks.iter().map(locked_quota).collect(),
@@ -135,10 +146,10 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
             let can_borrow = rejection.omitted == 0
                 && !denied.blocking.is_empty()
                 && denied.blocking.iter().all(|blocking| blocking.rule() == v1::Rule::Guaranteed);
-            let hint = "the rest is booked, guaranteed to others or about to be cut: a preemptible request would fit";
+            let hint = "  the rest is booked, guaranteed to others or about to be cut, but a preemptible request would fit";
             lines.chain(can_borrow.then(|| hint.to_owned())).collect()
         }
-        Some(Reason::PreconditionFailed(failed)) => failed.violations.clone(),
+        Some(Reason::PreconditionFailed(failed)) => failed.violations.iter().map(|it| reworded(it)).collect(),
         Some(Reason::Unbookable(refusal)) => booking::refusal(refusal),
         Some(Reason::PartFailed(part)) => {
             let inner = part.rejection.as_deref();
@@ -147,28 +158,24 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
             reasons.into_iter().map(|reason| format!("{command}: {reason}")).collect()
         }
         Some(other) => vec![reason(other)],
-        None => vec!["for a reason that this program does not know: it is older than the server".to_owned()],
+        None => vec!["the request was rejected for a reason that only a newer client knows".to_owned()],
     }
 }
 
 /// The reasons of which there is never more than one.
 fn reason(reason: &Reason) -> String {
     match reason {
-        Reason::Malformed(malformed) => {
-            format!("{}: {}", malformed.field, problem_text(&malformed.field, &malformed.problem))
-        }
-        Reason::UnknownHold(unknown) => {
-            format!("there is no hold {}; one closed long ago is forgotten", unknown.hold_id)
-        }
+        Reason::Malformed(it) => malformed_sentence(&it.field, &it.field, &it.problem),
+        Reason::UnknownHold(unknown) => format!("there is no hold {}, or it ended long ago", unknown.hold_id),
         Reason::UnknownTemplate(unknown) => {
             format!("there is no template {}", unknown.template)
         }
         Reason::UnknownSchedule(unknown) => format!(
-            "nothing of number {} is scheduled for {}; it may have ended",
-            unknown.schedule_id,
-            name(unknown.quota.as_ref())
+            "{} has no scheduled change, override or loan {}; it may have ended",
+            name(unknown.quota.as_ref()),
+            unknown.schedule_id
         ),
-        Reason::Exists(exists) => format!("{} {} is there already", exists.what, exists.name),
+        Reason::Exists(exists) => format!("{} {} already exists", exists.what, exists.name),
         Reason::HoldClosed(closed) => format!(
             "hold {} was {} at revision {}",
             closed.hold_id,
@@ -176,12 +183,12 @@ fn reason(reason: &Reason) -> String {
             closed.closed_at_revision
         ),
         Reason::HasChildren(parent) => format!(
-            "there are scopes below {} ({}): delete them first, or all together (recursive)",
+            "cannot delete {}: it has child scopes ({}), and the deletion is not recursive",
             parent.scope, parent.children
         ),
         Reason::Uncountable(uncountable) => {
             let quotas: Vec<String> = uncountable.quotas.iter().map(|quota| name(Some(quota))).collect();
-            format!("with this, {} would have more digits than can be counted exactly", quotas.join(", "))
+            format!("the request would make {} too large to count exactly", quotas.join(", "))
         }
         Reason::VersionMismatch(mismatch) => {
             moved("version", &name(mismatch.quota.as_ref()), mismatch.expected, mismatch.actual)
@@ -191,12 +198,12 @@ fn reason(reason: &Reason) -> String {
             moved("version", &template, mismatch.expected, mismatch.actual)
         }
         Reason::RequestIdReused(reused) => format!(
-            "another command had this id, at revision {}: an id repeats its own command only",
+            "this request id was used for another command, at revision {}; use a new id for a new command",
             reused.first_revision
         ),
         Reason::RequestIdExpired(expired) => format!(
-            "ids from before {} are forgotten, and nothing was done now; \
-             the events show whether the command was done at its time",
+            "the request id is too old, so nothing was done: ids from before {} are forgotten; \
+             the events show whether the first attempt took effect",
             utc(expired.oldest_accepted_ms)
         ),
         other => policy_reason(other),
@@ -206,63 +213,46 @@ fn reason(reason: &Reason) -> String {
 /// The reasons that are rules of a policy.
 fn policy_reason(reason: &Reason) -> String {
     match reason {
-        Reason::SchemaConflict(conflict) => format!("{}: {}", conflict.scope, conflict.problem),
+        Reason::SchemaConflict(conflict) => format!("{} {}", conflict.scope, conflict.problem),
         Reason::ScheduleConflict(conflict) => {
-            format!("{}: {}", name(conflict.quota.as_ref()), conflict.problem)
+            format!("{} {}", name(conflict.quota.as_ref()), reworded(&conflict.problem))
         }
         Reason::TransferNotAllowed(refused) => {
             let quota = name(refused.quota.as_ref());
-            format!(
-                "{quota} does not let the scopes below pass limits to each other: set allow_transfer there"
-            )
+            format!("{quota} does not allow transfers between its children; set allow_transfer on it")
         }
         Reason::TtlTooLong(long) => format!(
-            "{} lets a hold live for {} at most, and {} was asked for",
+            "{} allows a time to live of at most {}, but {} was requested",
             name(long.quota.as_ref()),
             span_text(long.maximum_ms),
             span_text(long.asked_ms)
         ),
         Reason::LimitConflict(conflict) => {
             let other = match &conflict.other {
-                Some(other) if conflict.quota.as_ref() != Some(other) => {
+                Some(other)
+                    if conflict.quota.as_ref() != Some(other) && !conflict.problem.contains(&other.scope) =>
+                {
                     format!(" (in the way: {})", name(Some(other)))
                 }
                 _ => String::new(),
             };
-            let subject = if conflict.problem.starts_with("of ") { "the limit " } else { "" };
-            format!("{}: {subject}{}{other}", name(conflict.quota.as_ref()), conflict.problem)
-        }
-        Reason::BelowUse(below) => format!(
-            "{}, which is {} more than a limit of {}",
-            below.taken.as_ref().map(taken).unwrap_or_default(),
-            below.over_by,
-            below.limit
-        ),
-        // Those with a list, which the caller has put into words.
-        _ => String::new(),
-    }
-}
-
-/// What a denial comes down to, in one line.
-pub fn denial_headline(denied: &v1::rejection::Denied) -> String {
-    fn quota(blocking: &v1::Blocking) -> (&str, &str) {
-        (&blocking.scope, &blocking.resource)
-    }
-    match denied.blocking.as_slice() {
-        [] => "there is no room; nothing was done".to_owned(),
-        // A quota can deny by its limit and by its rate.
-        [one, rest @ ..] if rest.iter().all(|other| quota(other) == quota(one)) => {
-            match one.requested.as_str() {
-                "0" => format!("{} has no {} left; nothing was done", one.scope, one.resource),
-                requested => {
-                    format!("{} has no room for {requested} {}; nothing was done", one.scope, one.resource)
-                }
+            let (quota, problem) = (name(conflict.quota.as_ref()), reworded(&conflict.problem));
+            match problem.strip_prefix("of ").and_then(|rest| rest.split_once(' ')) {
+                Some((limit, rest)) => format!("a limit of {limit} on {quota} {rest}{other}"),
+                None => format!("the limit on {quota} {problem}{other}"),
             }
         }
-        many => format!(
-            "{} quotas have no room; nothing was done",
-            many.iter().map(quota).collect::<std::collections::BTreeSet<_>>().len()
-        ),
+        Reason::BelowUse(below) => {
+            let v1::rejection::Taken { quota, used, held } = below.taken.clone().unwrap_or_default();
+            format!(
+                "cannot lower {} to {}: it has {used} used and {held} held, which is {} more",
+                name(quota.as_ref()),
+                below.limit,
+                below.over_by
+            )
+        }
+        // Those with a list, which the caller has put into words.
+        _ => String::new(),
     }
 }
 
@@ -289,14 +279,15 @@ pub fn blocking_text(blocking: &v1::Blocking, now_ms: Option<u64>) -> String {
         (true, at_ms) => format!("fits at {}", at_text(at_ms, now_ms)),
     };
     if is_hidden(blocking) {
-        return format!("{}: no room; {waiting}", numbers(blocking));
+        return format!("{}: not available; {waiting}", numbers(blocking));
     }
-    format!(
-        "{}: short by {}; {waiting}{}",
-        numbers(blocking),
-        blocking.shortfall,
-        booking::of_denial(blocking)
-    )
+    // A request whose cost is not known yet needs only that something is left.
+    let lack = match (blocking.requested.as_str(), blocking.resource.as_str()) {
+        ("0", "cost_usd") => "nothing is left, and the request has a price".to_owned(),
+        ("0", _) => "nothing is left".to_owned(),
+        _ => format!("short by {}", blocking.shortfall),
+    };
+    format!("{}: {lack}; {waiting}{}", numbers(blocking), booking::of_denial(blocking))
 }
 
 /// Whether its figures are left out, as it is above the caller's scopes.
@@ -315,8 +306,9 @@ fn numbers(blocking: &v1::Blocking) -> String {
     }
     let comma = if selector.is_empty() { "" } else { "," };
     let per = if window.is_empty() { "" } else { "/" };
+    let requested = if requested == "0" { String::new() } else { format!(", requested {requested}") };
     format!(
-        "{scope}  {resource}  {rule} {limit}{per}{window}{comma}{selector}, used {used}, held {held}, requested {requested}"
+        "{scope}  {resource}  {rule} {limit}{per}{window}{comma}{selector}, used {used}, held {held}{requested}"
     )
 }
 
@@ -353,9 +345,9 @@ pub fn rule_text(rule: v1::Rule) -> &'static str {
         v1::Rule::LabelCap => "label cap",
         v1::Rule::Rate => "rate burst",
         v1::Rule::Booked => "unbooked limit",
-        v1::Rule::Guaranteed => "limit for firm holds",
-        v1::Rule::LendingLimit => "limit beside unlent guarantees",
-        v1::Rule::Earmarked => "limit beside room earmarked for waiters",
+        v1::Rule::Guaranteed => "limit for non-preemptible holds",
+        v1::Rule::LendingLimit => "limit after guarantees that are not lent",
+        v1::Rule::Earmarked => "limit after capacity kept for the queue",
         v1::Rule::Hidden => "a limit above your scopes",
         v1::Rule::Unspecified => "limit",
     }
@@ -363,12 +355,16 @@ pub fn rule_text(rule: v1::Rule) -> &'static str {
 
 fn too_small(hold_id: u64, line: &v1::rejection::TooSmall) -> String {
     let v1::rejection::TooSmall { quota, asked, live } = line;
-    format!("hold {hold_id} has {live} of {}, and {asked} was meant", name(quota.as_ref()))
+    format!("hold {hold_id} has only {live} of {}, but {asked} was requested", name(quota.as_ref()))
 }
 
-fn taken(taken: &v1::rejection::Taken) -> String {
-    let v1::rejection::Taken { quota, used, held } = taken;
-    format!("of {} there is used {used} and held {held}", name(quota.as_ref()))
+fn undeletable(taken: &v1::rejection::Taken) -> String {
+    let v1::QuotaName { scope, resource } = taken.quota.clone().unwrap_or_default();
+    let amount = match (taken.used.as_str(), taken.held.as_str()) {
+        ("0", amount) | (amount, "0") => amount.to_owned(),
+        (used, held) => format!("{used} + {held}"),
+    };
+    format!("cannot delete {scope}: it has active holds ({amount} {resource})")
 }
 
 fn locked_quota(locked: &v1::rejection::LockedQuota) -> String {
@@ -389,7 +385,7 @@ pub fn lock_text(lock: &v1::Lock) -> String {
 }
 
 fn moved(what: &str, whose: &str, expected: u64, actual: u64) -> String {
-    format!("{whose} is at {what} {actual}, not {expected}: read it again and decide anew")
+    format!("{whose} is at {what} {actual}, not {expected}; read it again, and retry")
 }
 
 fn name(quota: Option<&v1::QuotaName>) -> String {
@@ -490,7 +486,37 @@ mod tests {
     fn a_mismatch_says_what_was_found() {
         let mismatch = v1::rejection::VersionMismatch { quota: quota("acme"), expected: 4, actual: 5 };
         let words = reasons(&rejection(Reason::VersionMismatch(mismatch)));
-        assert_eq!(words, ["acme memory_gb is at version 5, not 4: read it again and decide anew"]);
+        assert_eq!(words, ["acme memory_gb is at version 5, not 4; read it again, and retry"]);
+    }
+
+    #[test]
+    fn a_rejection_that_is_no_denial_is_a_sentence_without_a_label() {
+        use v1::rejection::*;
+        let taken = Taken { quota: quota("s/h"), used: "0".into(), held: "1".into() };
+        let over =
+            LimitConflict { quota: quota("a/b"), other: None, problem: "of 9 is over the 4 of a".into() };
+        for (reason, shown) in [
+            (Reason::Exists(Exists { what: "scope".into(), name: "e".into() }), "scope e already exists"),
+            (
+                Reason::InUse(InUse { taken: vec![taken] }),
+                "cannot delete s/h: it has active holds (1 memory_gb)",
+            ),
+            (Reason::LimitConflict(over), "a limit of 9 on a/b memory_gb is over the 4 of a"),
+        ] {
+            assert_eq!(sentence(&rejection(reason)), shown);
+        }
+    }
+
+    #[test]
+    fn a_priced_request_under_an_empty_budget_is_not_short_by_a_billionth() {
+        let [limit, used, held, requested] = ["0"; 4].map(String::from);
+        let (scope, resource, shortfall) = ("acme".into(), "cost_usd".into(), "0.000000001".into());
+        let blocking =
+            v1::Blocking { scope, resource, limit, used, held, requested, shortfall, ..Default::default() };
+        assert_eq!(
+            blocking_text(&blocking, None),
+            "acme  cost_usd  limit 0, used 0, held 0: nothing is left, and the request has a price; waiting cannot help"
+        );
     }
 
     #[test]

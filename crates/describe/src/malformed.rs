@@ -1,6 +1,6 @@
-//! The problem of a malformed field, with times as times and a remedy. The words of the rules are in events that must
-//! verify, so they cannot change, and are improved when they are shown.
+//! The sentence about a malformed field: its name, and then its problem with readable times and a remedy.
 
+use super::stored::reworded;
 use super::{span_text, utc};
 
 /// Fields that are points in time; other fields that end in `_ms` are durations.
@@ -17,16 +17,45 @@ const TIMES: [&str; 10] = [
     "at_time_ms",
 ];
 
-/// The problem of a field, for people.
-pub fn problem_text(field: &str, problem: &str) -> String {
-    if problem.contains("decimals, the resource allows") {
-        return format!("{problem}; round it, or raise the decimals with: quorate resource update");
+/// "`end_ms` is in the past". The subject is the field, or the caller's name for it, such as a flag.
+pub fn malformed_sentence(subject: &str, field: &str, problem: &str) -> String {
+    let problem = problem_text(field, problem);
+    // Some problems begin with the value, which the subject may end with.
+    let predicate = match problem.split_once(' ') {
+        Some((value, rest))
+            if subject.rsplit_once([' ', '=']).is_some_and(|it| it.1 == value.trim_matches('"')) =>
+        {
+            rest
+        }
+        _ => &problem,
+    };
+    let remedy = match problem.contains("the resource allows") {
+        true => "; round it, or raise the decimals with: quorate resource update",
+        false => "",
+    };
+    match subject {
+        "to" | "from" | "of" | "by" => format!("the field \"{subject}\" {predicate}{remedy}"),
+        _ => format!("{subject} {predicate}{remedy}"),
     }
-    with_readable_times(field, problem)
 }
 
-/// The problem of a field, with dates and durations in place of milliseconds.
-pub fn with_readable_times(field: &str, problem: &str) -> String {
+/// The problem of a field, which reads after the field's name.
+pub fn problem_text(field: &str, problem: &str) -> String {
+    let problem = reworded(&with_readable_times(field, problem));
+    if let Some((_, now)) = problem.strip_suffix(" already").and_then(|it| it.split_once(", and it is ")) {
+        return format!("is in the past (the time is now {now})");
+    }
+    if let Some(path) = problem.strip_suffix(" is none") {
+        return format!("{path} is not a root");
+    }
+    match problem.strip_prefix("has ").and_then(|rest| rest.split_once(';')) {
+        Some((count, rest)) if count.parse::<u64>().is_ok() => format!("has {count} items;{rest}"),
+        _ => problem,
+    }
+}
+
+/// With dates and durations in place of milliseconds.
+fn with_readable_times(field: &str, problem: &str) -> String {
     let name = field.rsplit('.').next().unwrap_or(field);
     let problem = problem.replace(" ms since 1970", MARK);
     let mut words = problem.split(' ').peekable();
@@ -72,7 +101,7 @@ mod tests {
             (
                 "end_ms",
                 "is 1577836800000, and it is 1577840400000 already",
-                "is 2020-01-01T00:00:00.000Z, and it is 2020-01-01T01:00:00.000Z already",
+                "is in the past (the time is now 2020-01-01T01:00:00.000Z)",
             ),
             (
                 "policy.default_ttl_ms",
@@ -87,11 +116,28 @@ mod tests {
             ("policy.max_ttl_ms", "is over 5 ms, which is 100 years", "is over 5 ms, which is 100 years"),
             ("policy.soft", "is 9, over the effective limit of 4", "is 9, over the effective limit of 4"),
             ("end_ms", "is before the end of booking 404, then", "is before the end of booking 404, then"),
+            ("lines", "has 0; 1 to 64 are allowed", "has 0 items; 1 to 64 are allowed"),
             ("ttl_ms", "outlasts hold 7", "outlasts hold 7"),
             ("ttl_ms", "is 0; leave it out", "is 0; leave it out"),
         ] {
             assert_eq!(problem_text(field, problem), shown);
             assert_eq!(problem_text(field, shown), shown, "a client rewords the text of a node");
+        }
+    }
+
+    #[test]
+    fn a_field_and_its_problem_make_one_sentence() {
+        for (subject, problem, sentence) in [
+            (
+                "policy.grace_ms",
+                "is for a soft limit, and there is none",
+                "policy.grace_ms needs a soft limit",
+            ),
+            ("LIMIT 3x", "\"3x\" is not a number", "LIMIT 3x is not a number"),
+            ("--soft", "\"3x\" is not a number", "--soft \"3x\" is not a number"),
+            ("to", "a/b is no sibling of c/d", "the field \"to\" a/b is not a sibling of c/d"),
+        ] {
+            assert_eq!(malformed_sentence(subject, "field", problem), sentence);
         }
     }
 }

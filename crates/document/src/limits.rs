@@ -1,4 +1,4 @@
-//! The limits on files, which docs/reference/files.md states. Each is checked while reading, before more memory is spent.
+//! The limits on files, which docs/reference/limits.md states. Each is checked while reading, before more memory is spent.
 
 use super::problem::{Position, Problem};
 

@@ -5,6 +5,9 @@ use std::fmt;
 /// How much of the user's text a message repeats.
 const MOST_QUOTED: usize = 80;
 
+/// A text that begins with one of these words has its field as its subject.
+const VERBS: [&str; 5] = ["is", "has", "names", "lists", "conflicts"];
+
 /// A place in a text, from 1. Zero is unknown.
 #[derive(Debug, Clone, Copy, Default, PartialEq, Eq, Hash)]
 pub struct Position {
@@ -65,7 +68,13 @@ impl Problem {
     }
 
     fn without_place(&self) -> String {
-        if self.field.is_empty() { self.text.clone() } else { format!("{}: {}", self.field, self.text) }
+        let is_predicate = self.text.split_once(' ').is_some_and(|(first, _)| VERBS.contains(&first));
+        match (self.field.as_str(), is_predicate) {
+            ("", false) => self.text.clone(),
+            ("", true) => format!("this {}", self.text),
+            (field, false) => format!("{field}: {}", self.text),
+            (field, true) => format!("{field} {}", self.text),
+        }
     }
 }
 

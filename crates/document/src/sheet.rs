@@ -156,7 +156,7 @@ impl<'a> Sheet<'a> {
             let column = match (meaning(new_name.unwrap_or(cell)), new_name) {
                 (Some(column), _) => column,
                 (None, Some(ours)) => {
-                    return wrong(format!("--column names {}, which is no known column", excerpt(ours)));
+                    return wrong(format!("--column names {}, which is not a known column", excerpt(ours)));
                 }
                 (None, None) => {
                     unread.push(index);

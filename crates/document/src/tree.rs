@@ -350,7 +350,7 @@ fn merged_entries(source: &Node) -> Result<Vec<(Key, Node)>, Problem> {
         };
         let mut keys = HashSet::new();
         if let Some((key, _)) = entries.iter().find(|(key, _)| !keys.insert(&key.name)) {
-            return Err(key.at.problem("is said twice").under(&key.name));
+            return Err(key.at.problem("is given twice").under(&key.name));
         }
         merged.extend(entries.iter().cloned());
     }

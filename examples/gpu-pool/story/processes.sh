@@ -32,7 +32,7 @@ job_says sweep "starts with"
 
 tell "A100s are idle, but each researcher may have only 32 GPUs."
 show --exit 3 vision reserve pool/vision/ada:{a100,concurrent}_gpus=16
-printed "pool/vision/ada has no room for 16 concurrent_gpus"
+printed "denied: pool/vision/ada +concurrent_gpus .* requested 16"
 
 tell "Kim reclaims speech's 8 H100s. The sweep gets a notice and saves a checkpoint, and Kim's job starts."
 submit speech/kim asr 8
@@ -54,7 +54,7 @@ complete_job sweep "$sweep"
 
 tell "The GPUs are idle again, but 24 of them for 40 days would exceed vision's budget of GPU hours."
 show --exit 3 vision reserve pool/vision/ada:{h100,concurrent}_gpus=24 --preemptible --ttl 40d
-printed "no room for [0-9]+ gpu_hours"
+printed "denied: .* gpu_hours .* short by"
 
 hints+=("  export QUORATE_TOKEN=\$(cat vision.token)"
     "  ./submit.sh pool/vision/ada:{h100,concurrent}_gpus=24 --preemptible --wait 1h -- ./train.sh sweep")

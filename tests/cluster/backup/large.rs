@@ -1,4 +1,4 @@
-//! A million live holds. It prints how long backup and restore take; docs/operations/backup.md has the command.
+//! A million live holds. It prints how long backup and restore take; docs/internals/node.md has the figures.
 
 use quorate::client::{new_request_id, v1};
 use tokio::time::Instant;

@@ -40,8 +40,8 @@ async fn a_quota_is_created_read_changed_and_deleted_under_its_version() {
 
     for (body, words) in [
         (json!({}), "changes nothing"),
-        (json!({"limit": "lots"}), "malformed: limit"),
-        (json!({"used": 1}), "no field"),
+        (json!({"limit": "lots"}), "limit "),
+        (json!({"used": 1}), "unknown field"),
         (json!({"scope": "other", "limit": 1}), "cannot be changed"),
     ] {
         http.send("PATCH", path, body).await.problem(400, "MALFORMED", words);

@@ -162,7 +162,7 @@ async fn every_node_repeats_the_charge_until_its_event_is_compacted() {
 #[tokio::test(flavor = "multi_thread")]
 async fn a_denial_names_the_window_of_a_cap_unless_it_is_hidden() {
     let (_cluster, admin, gateway) = priced(1).await;
-    admin.fails("quota set acme/ada cost_usd 300 --cap 20", 2, "--cap 20: is \"20\", not a cap").await;
+    admin.fails("quota set acme/ada cost_usd 300 --cap 20", 2, "--cap 20 is \"20\", not a cap").await;
     admin.fails("quota set acme/ada cost_usd 300 --cap 20/1M", 2, "minutes or months").await;
     admin.json("quota set acme/ada cost_usd 300 --period month --cap 2e1/7001d --cap 1k/Daily").await;
     gateway.http.post("/api/v1/consume", calls(15)).await.expect(200);
@@ -230,12 +230,12 @@ async fn credits_are_issued_from_above_spent_once_and_shown_everywhere() {
     billing.sees(add, &["added: credit payment-1"]).await;
     billing.sees(&format!("{add} --until +9d"), &["nothing to change", "keeps the terms"]).await;
     while !live.next().await.contains(r#""change":"credit_added""#) {}
-    billing.fails("credit add acme/ada cost_usd 21 --name payment-1", 4, "exists already").await;
+    billing.fails("credit add acme/ada cost_usd 21 --name payment-1", 4, "already has the credit").await;
     billing.fails("credit add acme/ada api_calls 1 --name calls", 4, "has none of api_calls").await;
     billing
-        .fails("credit add acme/ada cost_usd 1 --name old --until 2020-01-01", 2, "--until: is past")
+        .fails("credit add acme/ada cost_usd 1 --name old --until 2020-01-01", 2, "--until is in the past")
         .await;
-    billing.fails("credit void acme/ada cost_usd --name none", 1, "not found").await;
+    billing.fails("credit void acme/ada cost_usd --name none", 1, "has no credit").await;
     for replayed in [false, true] {
         let trial = billing
             .json("credit add acme/ada cost_usd 3 --name trial --priority 1 --until +30d --key t")

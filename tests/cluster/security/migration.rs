@@ -58,12 +58,14 @@ impl Guide {
                 .await;
             let said = fs::read_to_string(&output).unwrap();
             assert!(ended.success(), "{command}\n{said}");
-            if let Some(token) = tokens(&said).first().filter(|_| command.contains("auth init")) {
-                self.variables += &format!("TOKEN={token}\n");
-            }
             all += &said;
         }
         all
+    }
+
+    /// The token that a step saved in a file.
+    fn token(&self, file: &str) -> String {
+        fs::read_to_string(self.directory.path().join(file)).expect(file).trim().to_owned()
     }
 
     /// Changes a key of `[tls]` as the text says.
@@ -72,10 +74,6 @@ impl Guide {
         assert!(self.section.contains(&format!("`{to}`")), "{to}");
         move |config| config.replace(&from, &to)
     }
-}
-
-fn tokens(said: &str) -> Vec<&str> {
-    said.lines().filter_map(|line| line.strip_prefix("token: ")).collect()
 }
 
 fn addresses(cluster: &Cluster) -> Vec<String> {
@@ -178,10 +176,12 @@ async fn an_open_cluster_is_closed_node_by_node_while_it_serves() {
     roll(&mut cluster, &scheduler, &operator, guide.require("peers")).await;
     assert!(!guide.run("cluster status").await.contains("unreachable"));
 
-    operator.token = Some(tokens(&guide.run("auth init").await)[0].to_owned());
+    guide.run("auth init").await;
+    operator.token = Some(guide.token("admin.token"));
     scheduler.progress().await;
     let mut own = operator.clone();
-    own.token = Some(tokens(&guide.run("auth key create scheduler").await)[0].to_owned());
+    guide.run("auth key create scheduler").await;
+    own.token = Some(guide.token("scheduler.token"));
     *scheduler.client.lock().unwrap() = client(&addresses, &own);
     scheduler.progress().await;
     assert_eq!(guide.run("auth revoke anonymous").await.matches("anonymous").count(), 1);

@@ -72,7 +72,7 @@ async fn a_consumer_learns_to_borrow_or_to_reclaim_and_nothing_of_its_neighbour(
     site.administer("reserve org/bob:concurrent_gpus=5 --preemptible").await;
     assert_eq!(site.quota(&ada, "concurrent_gpus").await, before);
     site.administer("reserve org/bob:concurrent_gpus=2 --preemptible").await;
-    site.fails(&ada, "reserve org/ada:concurrent_gpus=2", 3, &["reclaims your guarantee", "--wait"]).await;
+    site.fails(&ada, "reserve org/ada:concurrent_gpus=2", 3, &["to wait: add --wait"]).await;
     site.json(&ada, "reserve org/ada:concurrent_gpus=2 --wait 2h --no-block").await;
     for _ in 0..6 {
         site.fails(&site.admin, "reserve org/bob:concurrent_gpus=1", 3, &[]).await;
@@ -165,7 +165,7 @@ async fn the_available_amount_is_the_most_that_is_granted_whatever_binds() {
             "binding/0/kind": format!("CONSTRAINT_KIND_{kind}"), "binding/1": null});
         assert_has(&site.quota(&ada, "api_calls").await, expected);
         site.json(&ada, &format!("reserve org/ada:api_calls={available} --check")).await;
-        site.fails(&ada, &format!("consume org/ada:api_calls={}", available + 1), 3, &["You cannot take"])
+        site.fails(&ada, &format!("consume org/ada:api_calls={}", available + 1), 3, &["denied: org/ada"])
             .await;
     }
     site.json(&ada, "consume org/ada:api_calls=20").await;

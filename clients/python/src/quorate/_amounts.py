@@ -41,6 +41,15 @@ def encode_cost(cost: Amount | None, name: str = "cost") -> str:
     return f"{cost:f}" if isinstance(cost, Decimal) else str(cost)
 
 
+def encode_limit(limit: Amount) -> v1.Limit:
+    _check_exact("limit", limit)
+    if limit == "unlimited":
+        return v1.Limit(unlimited=v1.Unlimited())
+    if limit == "inherit":
+        return v1.Limit(inherit=v1.Inherit())
+    return v1.Limit(amount=encode_cost(limit))
+
+
 def encode(kind: type[LineMessage], lines: Iterable[Line]) -> list[LineMessage]:
     messages = []
     for line in lines:
@@ -96,7 +105,7 @@ class Usage:
     hidden_limit: bool = field(default=False, compare=False)
 
     @classmethod
-    def decode(cls, counters: v1.Counters) -> Self:
+    def decode(cls, counters: v1.Counters | v1.Usage) -> Self:
         limit, available = _optional(counters.effective_limit), _optional(counters.available)
         used, held = Decimal(counters.used), Decimal(counters.held)
         return cls(used, held, limit, available, _optional(counters.obtainable), counters.hidden_limit)

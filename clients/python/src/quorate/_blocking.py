@@ -190,6 +190,7 @@ class Client:
     consume = _blocking(AsyncClient.consume)
     check = _blocking(AsyncClient.check)
     usage = _blocking(AsyncClient.usage)
+    set_quota = _blocking(AsyncClient.set_quota)
     standing = _blocking(AsyncClient.standing)
     standing_link = _blocking(AsyncClient.standing_link)
     hold = _delegate(AsyncClient.hold, Hold)

@@ -7,10 +7,20 @@ from typing import Self, TypedDict, Unpack
 from weakref import WeakSet
 
 from . import rpc, v1
-from ._amounts import Amount, Line, Usage, encode, encode_cost, encode_optional, encode_with_minimums, milliseconds
+from ._amounts import (
+    Amount,
+    Line,
+    Usage,
+    encode,
+    encode_cost,
+    encode_limit,
+    encode_optional,
+    encode_with_minimums,
+    milliseconds,
+)
 from ._breaker import CircuitBreaker
 from ._caller import Caller
-from ._errors import QuorateError
+from ._errors import QuorateError, Rejected
 from ._hold import AsyncHold
 from ._limiter import AsyncLimiter
 from ._method import Method, Request, Response
@@ -223,9 +233,32 @@ class AsyncClient:
         return await self.call(rpc.Ledger.CheckAllocation, request)
 
     async def usage(self, scope: str, resource: str) -> Usage:
-        """Reads the counters of a quota, linearizably."""
-        response = await self.call(rpc.Query.GetQuota, v1.GetQuotaRequest(scope=scope, resource=resource))
+        """Reads what a scope has used and held, linearizably. Its quota may be that of a scope above."""
+        try:
+            response = await self.call(rpc.Query.GetQuota, v1.GetQuotaRequest(scope=scope, resource=resource))
+        except Rejected as rejected:
+            if rejected.reason != "UNKNOWN_QUOTA":
+                raise
+            below = await self.call(rpc.Query.GetUsage, v1.GetUsageRequest(scope=scope, resource=resource, depth=0))
+            if not below.usages:
+                raise
+            return Usage.decode(below.usages[0])
         return Usage.decode(response.quota.counters)
+
+    async def set_quota(
+        self, scope: str, resource: str, limit: Amount, period: str | None = None, **identity: Unpack[Identity]
+    ) -> v1.QuotaChangeResponse:
+        """Sets the limit of a scope: an amount, "unlimited" or "inherit". The quota's other settings stay.
+
+        A budget resets after each `period`, such as "day" or "month". None keeps the present period, and "" removes it.
+        """
+        request = v1.SetQuotaRequest(scope=scope, resource=resource, **identity)
+        request.policy.limit.CopyFrom(encode_limit(limit))
+        request.update_mask.paths.append("limit")
+        if period is not None:
+            request.policy.period = period
+            request.update_mask.paths.append("period")
+        return await self.call(rpc.Quotas.SetQuota, request)
 
     async def standing(self, of: str | Line = "", *, labels: Mapping[str, str] | None = None) -> v1.GetStandingResponse:
         """Says how much a scope can take now, which limit binds, and how to get more.

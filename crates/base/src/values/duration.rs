@@ -29,7 +29,7 @@ pub fn parse(text: &str) -> Result<u64, String> {
             _ => (format!("0{lower}"), 1),
         },
     };
-    let span: Span = spelled.parse().map_err(|_| wrong(&format!("{text:?} is no duration")))?;
+    let span: Span = spelled.parse().map_err(|_| wrong(&format!("{text:?} is not a duration")))?;
     if span.get_years() != 0 || span.get_months() != 0 {
         return Err("months and years differ in length: write days, like 30d or 365d".to_owned());
     }

@@ -9,7 +9,7 @@ use jiff::fmt::temporal::Pieces;
 /// second before it: log time has neither.
 pub fn parse(text: &str) -> Result<u64, String> {
     let text = to_the_millisecond(text);
-    let pieces = Pieces::parse(&text).map_err(|error| format!("it is no date or time ({error})"))?;
+    let pieces = Pieces::parse(&text).map_err(|error| format!("it is not a date or time ({error})"))?;
     let offset_seconds = match (pieces.to_numeric_offset(), pieces.time(), pieces.time_zone_annotation()) {
         (Some(offset), ..) => offset.seconds(),
         (None, None, None) => 0,

@@ -53,9 +53,9 @@ pub(super) fn ratio(suffix: &str, unit: &str) -> Result<Ratio, String> {
             Err(format!("{suffix:?} may mean bits or bytes; write B for bytes, or bit"))
         }
         (_, Some(Measure::Size(under))) => bytes(suffix, unit).map(|over| Ratio { over, under }),
-        (_, Some(Measure::Rate(_))) => {
-            Err(format!("{suffix:?} is no data rate; write a bare number, or one like 500Mbit/s or 1Gbit/s"))
-        }
+        (_, Some(Measure::Rate(_))) => Err(format!(
+            "{suffix:?} is not a data rate; write a bare number, or one like 500Mbit/s or 1Gbit/s"
+        )),
         _ if singular(suffix) == singular(unit) && suffix.len() > 1 => Ok(SAME),
         (_, Some(Measure::Time(_))) if suffix == "m" => {
             Err("\"m\" may mean minutes or thousandths; write min, or a bare number".to_owned())
@@ -78,7 +78,7 @@ fn bytes(suffix: &str, unit: &str) -> Result<u128, String> {
                 .to_owned())
         }
         (_, "g" | "t" | "p") => Err(format!("{suffix:?} may mean {upper}B or {upper}iB; write one of those")),
-        _ => Err(format!("{suffix:?} is no size; write a bare number, or one like 512Mi, 3Gi or 16GB")),
+        _ => Err(format!("{suffix:?} is not a size; write a bare number, or one like 512Mi, 3Gi or 16GB")),
     }
 }
 

@@ -33,7 +33,7 @@ pub(crate) fn timeout(text: &str) -> Result<Duration, String> {
 /// A length of time in milliseconds; never zero.
 pub(crate) fn span(text: &str) -> Result<u64, String> {
     match duration::parse(text)? {
-        0 => Err("that is no time at all: give at least 1ms".to_owned()),
+        0 => Err("it is too short: give at least 1ms".to_owned()),
         ms if ms <= LONGEST_SPAN_MS => Ok(ms),
         _ => Err("longer than 100 years: give at most 36500d".to_owned()),
     }

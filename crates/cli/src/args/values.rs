@@ -3,6 +3,8 @@
 //! Checks the form only. Whether a scope exists or an amount has too many decimals is for the
 //! ledger to say.
 
+use std::path::{Path, PathBuf};
+
 use quorate_base::values::quantity::Quantity;
 use quorate_base::values::{duration, quantity};
 use quorate_client::v1;
@@ -183,6 +185,19 @@ pub(crate) fn request_id(text: &str) -> Result<Uuid, String> {
             "a UUID of version {version}; a request id is of version 7 (it begins with its time): \
              give the id of the command to repeat, or leave the option out to have one made"
         )),
+    }
+}
+
+/// The file of `--out`; `None` for standard output.
+pub(crate) fn named_file(out: Option<&Path>) -> Option<&Path> {
+    out.filter(|path| *path != Path::new("-"))
+}
+
+/// A file that cannot be standard output.
+pub(crate) fn file_to_write(text: &str) -> Result<PathBuf, &'static str> {
+    match text {
+        "" | "-" => Err("this option needs the name of a file"),
+        path => Ok(path.into()),
     }
 }
 

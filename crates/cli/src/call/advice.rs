@@ -16,26 +16,34 @@ const ADVICE_TIMEOUT: Duration = Duration::from_secs(2);
 
 const MAX_ADVISED_LINES: usize = 4;
 
-/// The advice of the node, with the flags and verbs of its remedies.
-pub(crate) fn advice(quota: &v1::QuotaStanding, has_waited: bool) -> String {
+/// The flag or subcommand of each remedy, on a line of its own.
+pub(crate) fn remedies(quota: &v1::QuotaStanding, has_waited: bool) -> Vec<String> {
     let ask = |(position, it): (usize, &v1::SuggestedIncrease)| {
         // A quota has one open request at a time.
-        let step = if position == 0 { "to ask" } else { "once that is approved" };
+        let step = if position == 0 { "to ask for more" } else { "once that is approved" };
         let [scope, amount] =
             [&it.scope, &amount_text(&it.amount, &it.window, &it.selector)].map(|word| quoted(word));
         let flag = if it.guarantee { " --guarantee" } else { "" };
-        format!("\n  {step}: quorate increase ask {scope} {} {amount}{flag} --reason TEXT", it.resource)
+        format!("{step}: quorate increase ask {scope} {} {amount}{flag} --reason TEXT", it.resource)
     };
-    let is_pool = quota.binding.iter().any(|it| it.kind() == v1::ConstraintKind::Pool);
-    let how = |remedy| match remedy {
-        v1::Remedy::Wait if is_pool && !has_waited => {
-            "\n  to wait: add --wait DURATION to the reservation".to_owned()
+    let top_up = |it: &v1::Constraint| {
+        format!("to top up: quorate credit add {} {} AMOUNT --name TEXT", quoted(&it.scope), it.resource)
+    };
+    let of_kind = |kind| quota.binding.iter().filter(move |it| it.kind() == kind);
+    let is_pool = of_kind(v1::ConstraintKind::Pool).next().is_some();
+    let mut lines = Vec::new();
+    for remedy in quota.remedies().filter(|_| quota.blocked) {
+        match remedy {
+            v1::Remedy::Wait if is_pool && !has_waited => {
+                lines.push("to wait: add --wait DURATION".to_owned())
+            }
+            v1::Remedy::Borrow => lines.push("to borrow: add --preemptible".to_owned()),
+            v1::Remedy::TopUp => lines.extend(of_kind(v1::ConstraintKind::Balance).map(top_up)),
+            v1::Remedy::Ask => lines.extend(quota.asks.iter().enumerate().map(ask)),
+            v1::Remedy::Wait | v1::Remedy::Unspecified => {}
         }
-        v1::Remedy::Borrow => "\n  to borrow: add --preemptible to the reservation".to_owned(),
-        v1::Remedy::Ask => quota.asks.iter().enumerate().map(ask).collect(),
-        _ => String::new(),
-    };
-    one_line(&quota.advice) + &quota.remedies().filter(|_| quota.blocked).map(how).collect::<String>()
+    }
+    lines.iter().map(|line| format!("  {}", one_line(line))).collect()
 }
 
 /// The questions to ask should a request be denied: about each scope, resource and amount.
@@ -79,7 +87,7 @@ fn cost_question(
     Some(v1::GetStandingRequest { resource: COST.to_owned(), amount: cost.requested.clone(), ..line.clone() })
 }
 
-/// The advice for the cost of a denial, and for each line that is blocked on its own. A node that cannot answer gives
+/// The remedies for the cost of a denial, and for each line that is blocked on its own. A node that cannot answer gives
 /// none.
 pub(crate) async fn after_denial(
     client: &Client,
@@ -90,7 +98,7 @@ pub(crate) async fn after_denial(
     // No wait or top-up changes a replayed denial.
     let (Some(Reason::Denied(denied)), false) = (error.reason(), error.is_replayed()) else { return None };
     let ask = async {
-        let (mut texts, mut told) = (Vec::new(), BTreeSet::new());
+        let (mut lines, mut told) = (Vec::new(), BTreeSet::new());
         for question in cost_question(denied, &questions).into_iter().chain(questions).take(MAX_ADVISED_LINES)
         {
             let has_waited = question.has_waited;
@@ -98,10 +106,22 @@ pub(crate) async fn after_denial(
             {
                 let known = told.len();
                 told.extend(quota.binding.iter().map(|it| it.description.clone()));
-                texts.extend((told.len() > known).then(|| advice(quota, has_waited)));
+                if told.len() == known {
+                    continue;
+                }
+                let open = (quota.open_increase_id > 0).then(|| {
+                    format!("  the request for more (increase {}) awaits a decision", quota.open_increase_id)
+                });
+                let last_resort = (quota.remedies.is_empty() && open.is_none())
+                    .then(|| "  to get more: contact an administrator".to_owned());
+                for line in remedies(quota, has_waited).into_iter().chain(open).chain(last_resort) {
+                    if !lines.contains(&line) {
+                        lines.push(line);
+                    }
+                }
             }
         }
-        (!texts.is_empty()).then(|| texts.join("\n"))
+        (!lines.is_empty()).then(|| lines.join("\n"))
     };
     tokio::time::timeout(ADVICE_TIMEOUT, ask).await.ok()?
 }

@@ -39,7 +39,7 @@ pub(crate) enum Failure {
     #[error("{0}")]
     BadFile(String),
     /// A command that makes a token has no outcome.
-    #[error("no answer says whether the token is valid now ({last})")]
+    #[error("no answer arrived, so the token may or may not be valid ({last})")]
     UnknownToken { token: String, last: String },
     /// What was to be verified does not fit.
     #[error("it does not verify: {0}")]

@@ -10,7 +10,6 @@ use tokio::time::timeout;
 
 use super::context::Context;
 use super::failure::Failure;
-use crate::render::output::quoted;
 
 const PATIENCE: Duration = Duration::from_secs(1);
 
@@ -29,7 +28,9 @@ pub(crate) async fn hint(client: &Client, failure: &Failure, invocation: &[Strin
             Reason::UnknownScopes(unknown) => {
                 let path = unknown.scopes.first()?;
                 match similar_scope(client, path).await {
-                    None if creates_scope => return Some(first_parent(client, path).await),
+                    None if creates_scope => {
+                        return Some("to create the missing parents too, add --parents".to_owned());
+                    }
                     similar => ("scope", similar),
                 }
             }
@@ -44,17 +45,6 @@ pub(crate) async fn hint(client: &Client, failure: &Failure, invocation: &[Strin
         Some(next_step(what, similar))
     };
     timeout(PATIENCE, lookup).await.ok()?
-}
-
-/// The hint to create the topmost missing scope of a path.
-async fn first_parent(client: &Client, path: &str) -> String {
-    let mut first = path;
-    while let Some((above, _)) = first.rsplit_once('/')
-        && has_scope(client, above).await == Some(false)
-    {
-        first = above;
-    }
-    format!("create its parents first, from the top: quorate scope create {}", quoted(first))
 }
 
 /// Says so if a filter names what is not there. That is no error: it may have been deleted, or be created later.
@@ -125,16 +115,24 @@ async fn templates(client: &Client) -> Option<Vec<String>> {
     Some(response.templates.into_iter().map(|template| template.name).collect())
 }
 
-/// Within one typing error for every three characters and two at most, whatever the letter case; or what begins so.
+/// Within one typing error for every three characters and two at most, whatever the letter case. Failing that, a name
+/// that begins with the wrong one: `memory_gb` for `memory`.
 fn most_similar(wrong: &str, names: impl IntoIterator<Item = String>) -> Option<String> {
     let lower = wrong.to_lowercase();
     let most = (lower.chars().count() / 3).min(2);
-    let scored = names.into_iter().filter(|name| name != wrong && !name.is_empty()).map(|name| {
+    let scored = names.into_iter().filter(|name| name != wrong && !name.is_empty()).filter_map(|name| {
         let other = name.to_lowercase();
         let is_prefix = other.strip_prefix(&lower).is_some_and(|rest| rest.starts_with('_'));
-        (if is_prefix { most } else { strsim::osa_distance(&lower, &other) }, name)
+        match strsim::osa_distance(&lower, &other) {
+            distance if distance <= most => Some((distance, name)),
+            // People say `cpu` for `vcpus`, which is nearer to it than `cpu_hours`.
+            distance if is_prefix || (distance <= 2 && most > 0 && other.contains(&lower)) => {
+                Some((distance, name))
+            }
+            _ => None,
+        }
     });
-    scored.filter(|(distance, _)| *distance <= most).min().map(|(_, name)| name)
+    scored.min().map(|(_, name)| name)
 }
 
 #[cfg(test)]
@@ -143,8 +141,11 @@ mod tests {
 
     #[test]
     fn only_a_close_name_is_suggested() {
-        let similar = |wrong| most_similar(wrong, ["ml", "web", "vcpus", "memory_gb"].map(String::from));
-        for (wrong, right) in [("mll", "ml"), ("ML", "ml"), ("vpcus", "vcpus"), ("memory", "memory_gb")] {
+        let similar =
+            |wrong| most_similar(wrong, ["ml", "web", "vcpus", "cpu_hours", "memory_gb"].map(String::from));
+        for (wrong, right) in
+            [("mll", "ml"), ("ML", "ml"), ("vpcus", "vcpus"), ("cpu", "vcpus"), ("memory", "memory_gb")]
+        {
             assert_eq!(similar(wrong).as_deref(), Some(right));
         }
         assert_eq!([similar("db"), similar("gpus"), similar("ml")], [None, None, None]);

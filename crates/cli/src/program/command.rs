@@ -43,7 +43,7 @@ pub enum Command {
     Diff(plan::DiffArgs),
     /// Export the configuration as a plan, in YAML or JSON
     Export(plan::ExportArgs),
-    /// Find the scopes that have room for a request
+    /// Find the scopes that can take a request
     Place(Box<place::PlaceArgs>),
     /// Reserve amounts: all lines or none
     Reserve(Box<reserve::ReserveArgs>),
@@ -60,7 +60,7 @@ pub enum Command {
     /// Show holds, extend their run time, or start their cost
     #[command(subcommand)]
     Hold(hold::HoldCommand),
-    /// Show and prioritize waiters, or reclaim from borrowers
+    /// Show and prioritize queued requests, or reclaim from borrowers
     #[command(subcommand)]
     Queue(queue::QueueCommand),
     /// Compare holds with an inventory, and repair the drift

@@ -19,8 +19,8 @@ Exit codes:
   0  done
   1  error: not found, more digits than can be counted, no node answered, the outcome is unknown
   2  usage: malformed arguments, or refused as malformed by the server
-  3  denied: no room, locked, or not granted within --wait
-  4  conflict: exists already, closed, in use, another version or sequence, limits that do not fit
+  3  denied: over a limit, locked, or not granted within --wait
+  4  conflict: already exists, closed, in use, another version or sequence, limits that do not fit
   5  differs: `diff`, `reconcile` or `template drift` found a difference
   6  refused: no valid token, or no permission
 
@@ -56,12 +56,12 @@ fn in_any_case(command: clap::Command) -> clap::Command {
 
 pub(super) fn definition() -> clap::Command {
     let program = CommandLine::command().mut_subcommands(bench::hide_unused_options);
-    help::lay_out(key::with_flag(program))
+    key::with_flag(program)
 }
 
 /// The definition that a command line is read with.
 pub(super) fn definition_for(words: &[String]) -> clap::Command {
-    key::with_hold_key(in_any_case(definition()), words)
+    key::with_hold_key(in_any_case(help::lay_out(definition())), words)
 }
 
 /// `start` and `dev` alone. The definitions of the client verbs would stay resident in a node.
@@ -78,7 +78,9 @@ fn node_definition() -> clap::Command {
 /// Help and errors always come from the whole definition.
 fn read(words: Vec<OsString>) -> Result<CommandLine, clap::Error> {
     let texts: Vec<_> = words.iter().map(|word| word.to_string_lossy().into_owned()).collect();
-    read_with(node_definition(), &words).or_else(|_| read_with(definition_for(&texts), &words))
+    read_with(node_definition(), &words)
+        .or_else(|_| read_with(definition_for(&texts), &words))
+        .map_err(|error| key::with_hold_key_tip(error, &texts))
 }
 
 fn read_with(mut definition: clap::Command, words: &[OsString]) -> Result<CommandLine, clap::Error> {
@@ -154,7 +156,7 @@ mod tests {
     #[test]
     fn the_definition_of_the_command_line_has_no_contradictions() {
         definition().debug_assert();
-        key::with_hold_key(definition(), &["--hold-key".to_owned()]).debug_assert();
+        definition_for(&["--hold-key".to_owned()]).debug_assert();
     }
 
     #[test]

@@ -48,7 +48,7 @@ pub(crate) async fn carry_out(
     // These need no node.
     match &command {
         Command::Completions(arguments) => return completions(arguments, output),
-        Command::Man(arguments) => return arguments.run(definition(), output),
+        Command::Man(arguments) => return arguments.run(super::help::for_manual_pages(definition()), output),
         Command::Insight(command) => {
             if let Some(result) = command.run_on_file(output) {
                 return result;

@@ -14,21 +14,18 @@ use crate::call::failure::{Failure, unimplemented_text};
 use crate::render::output::{one_line, quoted};
 
 fn explain(rejection: &v1::Rejection, invocation: &[String], now_ms: u64) -> String {
-    let label = describe::label(rejection);
+    let prefix = describe::prefix(rejection).unwrap_or("error");
     if let Some(Reason::Malformed(malformed)) = &rejection.reason
         && let Some(text) = flags::malformed_text(invocation, malformed)
     {
-        return format!("{label}: {}\n", one_line(&text));
+        return format!("{prefix}: {}\n", one_line(&text));
     }
-    let reasons = describe::reasons_at(rejection, Some(now_ms));
-    let reasons: Vec<String> = reasons.iter().map(|reason| one_line(reason)).collect();
-    let text = match &rejection.reason {
-        Some(Reason::Denied(denied)) => {
-            let lines: String = reasons.iter().map(|reason| format!("  {reason}\n")).collect();
-            format!("{label}: {}\n{lines}", one_line(&describe::denial_headline(denied)))
-        }
-        _ => reasons.iter().map(|reason| format!("{label}: {reason}\n")).collect(),
+    // An indented line adds detail to the line above it.
+    let line = |reason: &String| match reason.starts_with(' ') {
+        true => format!("{}\n", one_line(reason)),
+        false => format!("{prefix}: {}\n", one_line(reason)),
     };
+    let text: String = describe::reasons_at(rejection, Some(now_ms)).iter().map(line).collect();
     match rejection.reason.as_ref().and_then(|reason| hint(reason, invocation)) {
         Some(hint) => format!("{text}{hint}\n"),
         None => text,
@@ -52,8 +49,9 @@ fn hint(reason: &Reason, invocation: &[String]) -> Option<&'static str> {
             "to record budget that was used all the same, commit its lines with --actual"
         }
         Reason::PreconditionFailed(failed) if failed.reason == reason::UNKNOWN_HOLD_KEY => {
-            "keys are per principal: name another's hold by its id, or reserve with --name"
+            "a key finds only your own holds; for the hold of another principal, give its id, or reserve with --name"
         }
+        Reason::HasChildren(_) if has("delete") => "to delete the child scopes too, add --recursive",
         _ => return None,
     })
 }
@@ -117,7 +115,7 @@ impl Failure {
             Self::Client(ClientError::Unknown { request_id: Some(request_id), last }) => {
                 let input = input(invocation);
                 format!(
-                    "unknown: no answer says what became of the command; it may have happened or may yet \
+                    "unknown: no answer arrived, so the command may have taken effect, or may still do so \
                      ({last})\n\
                      request id: {request_id}\n\
                      to learn the outcome, repeat the command{input}; it takes effect at most once:\n  {}\n",
@@ -133,7 +131,7 @@ impl Failure {
                     "cluster status"
                 };
                 format!(
-                    "unknown: no answer says what became of the change; it may have happened or may yet \
+                    "unknown: no answer arrived, so the change may have taken effect, or may still do so \
                      ({last})\n\
                      to learn the outcome: quorate {of}\n"
                 )
@@ -184,11 +182,10 @@ mod tests {
     }
 
     #[test]
-    fn a_denial_explains_itself_line_by_line() {
+    fn a_denial_is_said_once() {
         assert_eq!(
             rejected(Code::ResourceExhausted, Some(denied())).explain(&[], 0),
-            "denied: acme/ml has no room for 16 memory_gb; nothing was done\n  \
-             acme/ml  memory_gb  hard limit 20, used 0, held 16, requested 16: short by 12; \
+            "denied: acme/ml  memory_gb  hard limit 20, used 0, held 16, requested 16: short by 12; \
              waiting can help\n"
         );
     }

@@ -2,7 +2,7 @@
 
 use clap::{Arg, ArgMatches};
 use quorate_client::v1;
-use quorate_describe::problem_text;
+use quorate_describe::malformed_sentence;
 
 use super::definition::definition_for;
 
@@ -45,15 +45,15 @@ pub(crate) fn malformed_text(invocation: &[String], malformed: &v1::rejection::M
     let verb = Verb::of(invocation)?;
     let name = verb.name_of(&malformed.field)?;
     let parent = malformed.field.rsplit_once('.').map_or("", |(parent, _)| parent);
-    let problem = problem_text(&malformed.field, &malformed.problem);
-    let words = problem.split(' ').map(|word| {
+    let sentence = malformed_sentence(&name, &malformed.field, &malformed.problem);
+    let words = sentence.split(' ').map(|word| {
         let field = word.trim_end_matches([',', ';']);
         match field.ends_with("_ms").then(|| verb.name_of(&format!("{parent}.{field}"))).flatten() {
             Some(name) => word.replace(field, &name),
             None => word.to_owned(),
         }
     });
-    Some(format!("{name}: {}", words.collect::<Vec<_>>().join(" ")))
+    Some(words.collect::<Vec<_>>().join(" "))
 }
 
 impl Verb {
@@ -156,14 +156,14 @@ mod tests {
                 "--request-id",
             ),
         ] {
-            assert_eq!(shown(line, field, "is wrong"), Some(format!("{name}: is wrong")), "{line}");
+            assert_eq!(shown(line, field, "is wrong"), Some(format!("{name} is wrong")), "{line}");
         }
     }
 
     #[test]
     fn fields_within_the_problem_are_flags_too() {
         let shown = shown("quota override a gpu 9 --from +3h --until +2h", "end_ms", "is not after start_ms");
-        assert_eq!(shown.as_deref(), Some("--until: is not after --from"));
+        assert_eq!(shown.as_deref(), Some("--until is not after --from"));
     }
 
     #[test]

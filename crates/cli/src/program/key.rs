@@ -3,6 +3,7 @@
 //! `--key` cannot be a global option, since `verify` and others have a `--key` of their own. It is added to the
 //! definition of every verb that changes the ledger.
 
+use clap::error::{ContextKind, ContextValue};
 use clap::{Arg, ArgMatches};
 
 use crate::args::key::parse;
@@ -41,6 +42,17 @@ pub(crate) fn with_hold_key(program: clap::Command, words: &[String]) -> clap::C
             hold.long("hold").required(false).hide(true).conflicts_with_all(["hold_key", "hold_name"])
         })
     })
+}
+
+/// Whoever reserved with `--key` may expect it to find the hold.
+pub(crate) fn with_hold_key_tip(mut error: clap::Error, words: &[String]) -> clap::Error {
+    let lacks_hold =
+        error.get(ContextKind::InvalidArg).is_some_and(|name| name.to_string().contains("<HOLD>"));
+    if lacks_hold && words.iter().any(|word| word.split('=').next() == Some("--key")) {
+        let tip = "to find a hold by the --key of its reservation, use --hold-key";
+        error.insert(ContextKind::Suggested, ContextValue::StyledStrs(vec![tip.into()]));
+    }
+    error
 }
 
 fn each_verb(command: clap::Command, change: &impl Fn(clap::Command) -> clap::Command) -> clap::Command {

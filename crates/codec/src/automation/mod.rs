@@ -37,7 +37,7 @@ fn required<T>(field: &str, value: Option<T>) -> Result<T, Malformed> {
 pub(crate) fn choice<T: Copy>(field: &str, values: &[T], number: i32) -> Result<Option<T>, Malformed> {
     let found = (1..).zip(values).find(|(at, _)| *at == number).map(|(_, value)| *value);
     if found.is_none() && number != 0 {
-        Err(Malformed::new(field, "is not one of those that are known"))
+        Err(Malformed::new(field, "has an unknown value"))
     } else {
         Ok(found)
     }

@@ -76,7 +76,7 @@ pub(crate) fn decode_autoscale(
     let step = match message.step.strip_suffix('%').map(|percent| percent.trim().parse()) {
         Some(Ok(percent)) => Step::Percent(percent),
         Some(Err(_)) => {
-            return Err(Malformed::new(format!("{field}.step"), "is no whole percentage like 25%"));
+            return Err(Malformed::new(format!("{field}.step"), "is not a whole percentage like 25%"));
         }
         None if message.step.is_empty() => default.step,
         None => Step::Amount(decimal("step", &message.step)?),

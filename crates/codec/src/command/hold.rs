@@ -38,7 +38,7 @@ pub(super) fn reserve(message: v1::ReserveRequest) -> Result<Action, Malformed> 
         if message.booking_id != 0 || message.wait_ms.is_some() || scheduling != Scheduling::default() {
             return Err(Malformed::new(
                 "lease",
-                "does not go with a booking, waiting, a priority or preemption",
+                "cannot be combined with a booking, waiting, a priority or preemption",
             ));
         }
         reserve = reserve.into_lease()?;
@@ -88,10 +88,10 @@ fn encode_asked_lines(lines: &[Line]) -> Vec<v1::Line> {
 fn job(message: &v1::ReserveRequest) -> Result<JobRequest, Malformed> {
     let v1::ReserveRequest { run_ms, acknowledge_within_ms, lease, .. } = *message;
     if !message.alternatives.is_empty() && (lease || message.booking_id > 0) {
-        return Err(Malformed::new("alternatives", "do not go with a booking or a lease"));
+        return Err(Malformed::new("alternatives", "cannot be combined with a booking or a lease"));
     }
     if run_ms.is_some() && lease {
-        return Err(Malformed::new("run_ms", "does not go with a lease"));
+        return Err(Malformed::new("run_ms", "cannot be combined with a lease"));
     }
     if acknowledge_within_ms.is_some() && message.wait_ms.is_none() {
         return Err(Malformed::new("acknowledge_within_ms", "is for a reservation that waits"));
@@ -192,7 +192,7 @@ pub(super) fn mode(message: i32) -> Result<Mode, Malformed> {
             "mode",
             "is CHECK, which is for calls on their own, not for batches and streams",
         )),
-        Err(_) => Err(Malformed::new("mode", "is not one of those that are known")),
+        Err(_) => Err(Malformed::new("mode", "has an unknown value")),
     }
 }
 

@@ -377,7 +377,7 @@ fn encode_action(action: &Action) -> Message {
         Action::VoidCredit(command) => Message::VoidCredit(credit::encode_void(command)),
         Action::Access(change) => access::into_command(access::encode(change)),
         Action::Automation(change) => automation::encode_command(change),
-        Action::Batch(_) => unreachable!("a batch is no part of a batch"),
+        Action::Batch(_) => unreachable!("a batch is not part of a batch"),
     }
 }
 

@@ -272,7 +272,7 @@ mod tests {
         ];
         for bytes in unusual {
             assert_eq!(read_plain_reserve(&bytes, &mut None), None, "{bytes:?}");
-            let command = by_message(&bytes).unwrap_or_else(|| panic!("{bytes:?} is no command"));
+            let command = by_message(&bytes).unwrap_or_else(|| panic!("{bytes:?} is not a command"));
             // In an entry, with just these bytes.
             let mut request = Vec::new();
             let mut fields = Writer(&mut request);

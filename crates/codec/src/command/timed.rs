@@ -58,7 +58,7 @@ pub(super) fn refund(message: v1::RefundRequest) -> Result<Action, Malformed> {
         .as_deref()
         .map(charge::decode)
         .transpose()
-        .map_err(|it| Malformed::new("charge", it))?;
+        .map_err(|it| Malformed::new("charge", format!("is not valid: {it}")))?;
     Refund::of_charge(NamedCharge { id: message.charge_id, recorded }, lines(&message.lines)?)
         .map(Action::Refund)
 }
@@ -133,7 +133,7 @@ pub(crate) fn price(message: &v1::SetPriceRequest) -> Result<SetPrice, Malformed
     };
     let labels = labels("labels", message.labels.clone())?;
     if is_requirement && (message.per_million || !labels.is_empty()) {
-        return Err(Malformed::new("amount", "is no price, so it has neither labels nor a unit"));
+        return Err(Malformed::new("amount", "is not a price, so it takes no labels and no unit"));
     }
     let mut command = SetPrice::new(
         name("resource", &message.resource)?,
@@ -175,7 +175,7 @@ pub(super) fn create_booking(message: &v1::CreateBookingRequest) -> Result<Actio
         }
         Ok(v1::Recurrence::Unspecified) => None,
         Ok(every) => Some(Repeat { weekly: every == v1::Recurrence::Weekly, count: message.count, zone }),
-        Err(_) => return Err(Malformed::new("repeat", "is not one of those that are known")),
+        Err(_) => return Err(Malformed::new("repeat", "has an unknown value")),
     };
     let command = CreateBooking::new(
         lines(&message.lines)?,

@@ -151,7 +151,7 @@ pub(crate) fn child_policy(field: &str, message: i32) -> Result<Option<ChildPoli
     match v1::ChildPolicy::try_from(message) {
         Ok(v1::ChildPolicy::Unspecified) => Ok(None),
         Ok(_) => Ok(decode_child_policy(message)),
-        Err(_) => Err(Malformed::new(field, "is not one of those that are known")),
+        Err(_) => Err(Malformed::new(field, "has an unknown value")),
     }
 }
 

@@ -264,7 +264,7 @@ fn decode_reason(reason: i32) -> Result<OverrunReason, Corrupt> {
         Ok(v1::OverrunReason::Forced) => Ok(OverrunReason::Forced),
         Ok(v1::OverrunReason::Soft) => Ok(OverrunReason::Soft),
         Ok(v1::OverrunReason::Unspecified) | Err(_) => {
-            Err(Corrupt::new(WHAT, format!("{reason} is no reason of an overrun")))
+            Err(Corrupt::new(WHAT, format!("{reason} is not a reason of an overrun")))
         }
     }
 }

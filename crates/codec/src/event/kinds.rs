@@ -55,7 +55,7 @@ impl Kind {
             Some((..=3, name)) => format!("did you mean {name}?"),
             _ => "these are like reserved, quota_set or denied;".to_owned(),
         };
-        format!("is no kind of event and no reason of a rejection; {hint} see: quorate events list --help")
+        format!("is not a kind of event or a reason for a rejection; {hint} see: quorate events list --help")
     }
 
     pub(super) fn matches(self, body: &Body) -> bool {

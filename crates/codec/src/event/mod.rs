@@ -392,7 +392,7 @@ pub fn decode_epoch_cause(cause: i32) -> Result<EpochCause, Corrupt> {
         Ok(v1::EpochCause::Restore) => Ok(EpochCause::Restore),
         Ok(v1::EpochCause::Recovery) => Ok(EpochCause::Recovery),
         Ok(v1::EpochCause::Unspecified) | Err(_) => {
-            Err(Corrupt::new(WHAT, format!("{cause} is no cause of an epoch")))
+            Err(Corrupt::new(WHAT, format!("{cause} is not a cause of an epoch")))
         }
     }
 }

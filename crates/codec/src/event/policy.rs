@@ -272,7 +272,7 @@ fn decode_clock_kind(clock: i32) -> Result<ClockKind, Corrupt> {
         Ok(v1::ClockKind::Grace) => Ok(ClockKind::Grace),
         Ok(v1::ClockKind::Burst) => Ok(ClockKind::Burst),
         Ok(v1::ClockKind::Unspecified) | Err(_) => {
-            Err(Corrupt::new(WHAT, format!("{clock} is no kind of clock")))
+            Err(Corrupt::new(WHAT, format!("{clock} is not a kind of clock")))
         }
     }
 }

@@ -153,6 +153,7 @@ impl<'a> Gist<'a> {
                 7 => origin.consumer = fields.bytes()?,
                 14 => has_waited = true,
                 15 => origin.actor = fields.bytes()?,
+                28 => origin.name = fields.bytes()?,
                 _ => {}
             }
         }
@@ -172,7 +173,7 @@ impl<'a> Gist<'a> {
             Body::SCOPE_DELETED => Happened::ScopeDeleted(Box::decode(body).map_err(message)?),
             Body::RESOURCE_REGISTERED => Happened::ResourceRegistered(Box::decode(body).map_err(message)?),
             Body::RESERVED => self.reserved(body)?,
-            Body::QUEUED => Happened::Reserved(hold_and_origin(body)?.1),
+            Body::QUEUED => queued(body)?,
             Body::DEQUEUED => hold_and_origin(body).map(|(hold, origin)| Happened::Closed(hold, origin))?,
             Body::EARMARKED
             | Body::PREEMPTED
@@ -230,6 +231,17 @@ fn spent(body: &[u8]) -> Result<Happened<'_>, Corrupt> {
     Ok(if hold == 0 { Happened::Spent(origin) } else { Happened::Closed(hold, origin) })
 }
 
+fn queued(body: &[u8]) -> Result<Happened<'_>, Corrupt> {
+    let (_, mut origin) = hold_and_origin(body)?;
+    let mut fields = Fields::new(WHAT, body);
+    while let Some(field) = fields.next()? {
+        if field == 25 {
+            origin.name = fields.bytes()?;
+        }
+    }
+    Ok(Happened::Reserved(origin))
+}
+
 fn hold_and_origin(body: &[u8]) -> Result<(HoldId, Origin<'_>), Corrupt> {
     let (mut hold, mut origin) = (0, Origin::default());
     let mut fields = Fields::new(WHAT, body);
@@ -279,6 +291,8 @@ pub struct Origin<'a> {
     pub consumer: &'a [u8],
     /// The job it is for; nothing for none.
     pub job: &'a [u8],
+    /// Its name, which only the event that creates it has.
+    pub name: &'a [u8],
 }
 
 impl<'a> Origin<'a> {

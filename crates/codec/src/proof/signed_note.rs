@@ -177,7 +177,7 @@ impl FromStr for NoteVerifier {
     type Err = NoteError;
 
     fn from_str(text: &str) -> Result<Self, NoteError> {
-        let bad = |problem: &str| NoteError::new(format!("{text:?} is no verifier key: {problem}"));
+        let bad = |problem: &str| NoteError::new(format!("{text:?} is not a verifier key: {problem}"));
         let mut parts = text.splitn(3, '+');
         let (Some(name), Some(_), Some(key)) = (parts.next(), parts.next(), parts.next()) else {
             return Err(bad("it has three parts, joined by '+': name, hash and key"));
@@ -187,7 +187,7 @@ impl FromStr for NoteVerifier {
             Some((&ED25519, key)) => key.try_into().map_err(|_| bad("the key is not 32 bytes long"))?,
             _ => return Err(bad("the key is not one of Ed25519")),
         };
-        let key = VerifyingKey::from_bytes(key).map_err(|_| bad("the key is no point of its curve"))?;
+        let key = VerifyingKey::from_bytes(key).map_err(|_| bad("the key is not a point of its curve"))?;
         let verifier = Self { name: name.to_owned(), key };
         if verifier.to_string() != text {
             return Err(bad("its hash is not that of its name and key"));
@@ -265,7 +265,7 @@ impl FromStr for SignedNote {
 }
 
 fn signature(line: &str) -> Result<NoteSignature, NoteError> {
-    let bad = || NoteError::new(format!("{line:?} is no line with a signature"));
+    let bad = || NoteError::new(format!("{line:?} is not a line with a signature"));
     let (name, signature) = line.strip_prefix(DASH).and_then(|rest| rest.split_once(' ')).ok_or_else(bad)?;
     let bytes = BASE64_STANDARD.decode(signature).map_err(|_| bad())?;
     let (key_hash, signature) =

@@ -54,7 +54,7 @@ pub(super) fn read(text: &str, resources: &[v1::Resource]) -> Result<Import, Pro
 /// Adds all prices of a model, or gives the reason for adding none.
 fn add_model(import: &mut Import, name: &str, entry: &Node, decimals: u32) -> Result<(), &'static str> {
     let label = [("model".to_owned(), name.to_owned())];
-    Labels::new("labels", label.clone()).map_err(|_| "skipped the models whose name is no valid label")?;
+    Labels::new("labels", label.clone()).map_err(|_| "skipped the models whose name is not a valid label")?;
     literal::check_label("model", name)
         .map_err(|_| "skipped the models whose name is a pattern or a list")?;
     let (mut prices, mut is_rounded) = (Vec::new(), false);

@@ -245,7 +245,7 @@ impl Table<'_> {
         };
         let number = self.notation.price(number)?;
         let amount = decimal(number.strip_suffix("USD").unwrap_or(&number))
-            .ok_or_else(|| format!("\"{}\" is no price like 2.50 or $2.50", excerpt(cell)))?;
+            .ok_or_else(|| format!("\"{}\" is not a price like 2.50 or $2.50", excerpt(cell)))?;
         let mut named = units.into_iter().flatten().chain(own.map(unit_of).transpose()?);
         let per = match named
             .next()

@@ -77,10 +77,10 @@ pub fn read(text: &str, options: &Options) -> Result<Table, String> {
     let mut values = Vec::with_capacity(all.len());
     for Cells { row, time, value, unit, text } in &all {
         let time_ms = time.ms(order).ok_or_else(|| {
-            layout.problem(row, &layout.time_of(row), "is no date in the order of the others")
+            layout.problem(row, &layout.time_of(row), "is not a date in the order of the others")
         })?;
         let number = value.value(mark).ok_or_else(|| {
-            layout.problem(row, text, &format!("is no number up to 1e100 with the decimal mark '{mark}'"))
+            layout.problem(row, text, &format!("is not a number up to 1e100 with the decimal mark '{mark}'"))
         })?;
         values.push((*row, Sample { time_ms, value: number * factors.get(unit.as_str()).unwrap_or(&1.0) }));
     }
@@ -129,11 +129,12 @@ fn cells<'a>(
             continue;
         }
         let time = layout.time_of(row);
-        let time = times::Written::parse(&time)
-            .ok_or_else(|| layout.problem(row, &time, "is no time; write one like 2026-01-31T12:00:00Z"))?;
+        let time = times::Written::parse(&time).ok_or_else(|| {
+            layout.problem(row, &time, "is not a time; write one like 2026-01-31T12:00:00Z")
+        })?;
         for text in texts {
             let value =
-                numbers::Written::parse(text).ok_or_else(|| layout.problem(row, text, "is no number"))?;
+                numbers::Written::parse(text).ok_or_else(|| layout.problem(row, text, "is not a number"))?;
             all.push(Cells { row, time, value, unit: value.unit(), text });
         }
     }

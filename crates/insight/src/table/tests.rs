@@ -96,11 +96,11 @@ fn a_problem_names_its_line_and_the_remedy() {
         ("t;v\n2024-02-13;1.500\n", "line 2: \"1.500\" may have thousands or decimals; give --decimal-mark"),
         ("t,a,b\n2024-02-13,1,2\n", "\"a\", \"b\"; choose one with --value-column"),
         ("t,value\n2024-02-13,1\n2024-02-14,1,5\n", "line 3: it has 3 cells"),
-        ("t,v\n2024-02-13,1\n\n2024-02-30,1\n", "line 4: \"2024-02-30\" is no time"),
-        ("t,v\n13/02/2024,1\n02/14/2024,1\n", "line 3: \"02/14/2024\" is no date in the order"),
-        ("t,v\n2024-02-13,#DIV/0!\n2024-02-14,1\n", "line 2: \"#DIV/0!\" is no number"),
-        ("t,v\n2024-02-13,1\n2024-02-14,many\n", "line 3: \"many\" is no number"),
-        ("t,v\n2024-02-13,1\n2024-02-14,1e999\n", "line 3: \"1e999\" is no number up to"),
+        ("t,v\n2024-02-13,1\n\n2024-02-30,1\n", "line 4: \"2024-02-30\" is not a time"),
+        ("t,v\n13/02/2024,1\n02/14/2024,1\n", "line 3: \"02/14/2024\" is not a date in the order"),
+        ("t,v\n2024-02-13,#DIV/0!\n2024-02-14,1\n", "line 2: \"#DIV/0!\" is not a number"),
+        ("t,v\n2024-02-13,1\n2024-02-14,many\n", "line 3: \"many\" is not a number"),
+        ("t,v\n2024-02-13,1\n2024-02-14,1e999\n", "line 3: \"1e999\" is not a number up to"),
         ("t,v\n2024-02-13,900 MiB\n2024-02-14,1.1 Gb\n", "line 3: \"1.1 Gb\" has another unit"),
         ("t,v\n2024-02-13,$5\n2024-02-14,€5\n", "another unit"),
         ("t,v\n2024-02-13,$5\n2024-02-14,$1m\n", "another unit"),
@@ -109,7 +109,7 @@ fn a_problem_names_its_line_and_the_remedy() {
             "t,service,v\n2024-02-13,EC2,1\n2024-02-13,S3,2\n",
             "\"service\" has several values: \"EC2\", \"S3\"",
         ),
-        ("Service,2024-02-13,2024-02-14,2024-02-15\nS3,1,x,3\n", "column 3: \"x\" is no number"),
+        ("Service,2024-02-13,2024-02-14,2024-02-15\nS3,1,x,3\n", "column 3: \"x\" is not a number"),
     ] {
         let problem = read(text, &Options::default()).expect_err(text);
         assert!(problem.contains(said), "{text}: {problem}");

@@ -101,9 +101,9 @@ pub(super) fn answer_failure(error: &Error, is_outage: bool, fails_open: bool) -
     match error {
         Error::Ledger(ClientError::Rejected { rejection: Some(rejection), .. }) => {
             let message = match &rejection.reason {
-                Some(Reason::Denied(denied)) => {
+                Some(Reason::Denied(_)) => {
                     let reasons = describe::reasons(rejection).join("; ").replace("  ", " ");
-                    format!("{}: {reasons} ({EXCEEDED})", describe::denial_headline(denied))
+                    format!("{reasons} ({EXCEEDED})")
                 }
                 Some(Reason::UnknownScopes(_)) => {
                     format!("{}; check quorate.io/scope of the namespace", describe::sentence(rejection))

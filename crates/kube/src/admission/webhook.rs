@@ -163,7 +163,7 @@ impl Webhook {
         };
         match answer.await {
             Ok(answer) => response(200, "application/json", answer.to_string()),
-            Err(error) => text(400, &format!("this is no AdmissionReview: {:.200}", error.to_string())),
+            Err(error) => text(400, &format!("this is not an AdmissionReview: {:.200}", error.to_string())),
         }
     }
 

@@ -52,7 +52,7 @@ impl Session {
             return Err("the API server must have an https:// URL; http:// is for loopback only".to_owned());
         }
         if config.root_cert.as_ref().is_some_and(Vec::is_empty) {
-            return Err("the CA of the API server is no certificate in PEM".to_owned());
+            return Err("the CA of the API server is not a certificate in PEM".to_owned());
         }
         // An error means that it is installed already.
         drop(Arc::unwrap_or_clone(quorate_process::tls::provider()).install_default());
@@ -81,7 +81,7 @@ impl Session {
         let Some(path) = &self.token_file else { return Ok(None) };
         let token = std::fs::read_to_string(path).map_err(|error| format!("read {path}: {error}"))?;
         let mut header = HeaderValue::try_from(format!("Bearer {}", token.trim()))
-            .map_err(|_| format!("{path} is no token"))?;
+            .map_err(|_| format!("{path} is not a token"))?;
         header.set_sensitive(true);
         Ok(Some(header))
     }

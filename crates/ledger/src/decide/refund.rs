@@ -241,6 +241,11 @@ fn sources(
     let older_until = state.lots_at(place).last().map_or(before_lots, |lot| lot.times.1);
     let distance =
         |(from, until): (LogTime, LogTime)| spent_at.map(|time| time.abs_diff(time.max(from).min(until)));
+    // A lot can span a month, and only its ends are known to be times of spends.
+    let distance_to_end = |(from, until): (LogTime, LogTime)| {
+        let time = spent_at.filter(|_| state.has(rules::NEAREST_REFUNDS))?;
+        Some(time.abs_diff(from).min(time.abs_diff(until)))
+    };
     let has_own_line = |of| of != budget && lines.iter().any(|it| (it.scope.id, it.resource) == (scope, of));
     let mut sources: Vec<_> = state
         .lots_of(place)
@@ -270,10 +275,11 @@ fn sources(
             has_own_line(it.resource),
             distance(it.times),
             is_named_partly(it) || lacks_cap_label(it),
+            distance_to_end(it.times),
             Reverse(it.revisions.1),
             it.resource != budget,
         ),
-        None => (false, distance((0, older_until)), true, Reverse(0), false),
+        None => (false, distance((0, older_until)), true, Some(LogTime::MAX), Reverse(0), false),
     });
     sources
 }

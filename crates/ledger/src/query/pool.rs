@@ -61,18 +61,18 @@ impl State {
     fn reason_of(&self, cx: Context<'_>, waiter: &Waiter) -> String {
         let demand = waiter.demand(&self.tree);
         let Err(reason) = reclaim::claim(cx, waiter, &mut 0) else {
-            return "the queue has yet to reach it".into();
+            return "the queue has not reached it yet".into();
         };
         if !shared::fits_empty_pool(cx, &demand) {
             return "it can never fit under the present limits".into();
         }
         if cuts::blocks(cx, waiter) {
-            return "it is firm, and would run into a scheduled cut of a limit or raise of a guarantee; a short enough --for avoids that".into();
+            return "it is non-preemptible, and would still run when a limit is cut or a guarantee is raised; a shorter --for avoids that".into();
         }
         let mut brief = waiter.clone();
         brief.terms.run_ms = Some(1);
         if reason == NoReclaim::FirmRoom && reclaim::claim(cx, &brief, &mut 0).err() != Some(reason) {
-            return "it is firm, and would run into a booking or a scheduled cut; a short enough --for avoids that".into();
+            return "it is non-preemptible, and would still run when a booking starts or a limit is cut; a shorter --for avoids that".into();
         }
         let mut own = demand.iter().flat_map(|(line, _)| self.bookings.bookings_at(line.0, line.1));
         let open = own
@@ -85,24 +85,24 @@ impl State {
         let name = |resource| &self.resource(resource).name;
         match reason {
             NoReclaim::NotRoom => {
-                "a lock, a budget, a rate or a policy blocks it, and no victim changes that".into()
+                "a lock, a budget, a rate or a policy blocks it, and preempting other jobs would not help".into()
             }
             NoReclaim::Unpaid => {
                 "a budget blocks it, and the jobs that it could preempt hold too little of that budget".into()
             }
             NoReclaim::FirmRoom => {
-                "it is firm, and firm holds, bookings and the guarantees of others leave it no room".into()
+                "it is non-preemptible, and other non-preemptible holds, bookings and guarantees leave too little capacity".into()
             }
             NoReclaim::BehindHead => {
-                "it is firm, and an earlier waiter has an earmark; a preemptible request could be its guest"
+                "it is non-preemptible, and the free capacity is kept for an earlier request; a preemptible request could backfill"
                     .into()
             }
-            NoReclaim::OtherVictims => "holds that have their notice already will leave enough room".into(),
+            NoReclaim::OtherVictims => "holds that are already being preempted will free enough capacity".into(),
             NoReclaim::Drawn => {
-                "its booking is not open, ends within a notice, or is drawn by other holds and waiters".into()
+                "its booking is not open, ends within a notice, or is used by other holds and queued requests".into()
             }
             NoReclaim::Budgets(_) => {
-                "a budget or a rate would not cover it beside the waiters that have reclaimed".into()
+                "a budget or a rate would not cover both it and the earlier requests that are preempting jobs".into()
             }
             NoReclaim::Backoff => {
                 "its scope was just preempted, and backs off until a job of the pool ends".into()
@@ -122,7 +122,7 @@ impl State {
                 format!("it would take its team beyond its guarantee of {}", name(it))
             }
             NoReclaim::TooFewBorrowers(it) => {
-                format!("too little {} is borrowed: the rest is firm, booked or guaranteed", name(it))
+                format!("too little {} is borrowed: the rest is non-preemptible, booked or guaranteed", name(it))
             }
         }
     }

@@ -6,6 +6,7 @@ use crate::decide::pool::firm;
 use crate::outcome::Blocking;
 use crate::pool::View;
 use crate::tree::{IncreaseTarget, Rule};
+use crate::value::rules;
 use crate::{Amount, PackedHold, Path, Place, Quota, ResourceKind, Revision, ScopeId, State};
 
 pub use crate::decide::probe::Probe;
@@ -58,6 +59,9 @@ impl Probe<'_> {
             }
             Rule::HardLimit | Rule::PeriodLimit | Rule::BurstEnded | Rule::BurstLimit | Rule::SoftLimit => {
                 let limit = quota.effective().filter(|_| self.takes_raise(place, quota))?;
+                if blocking.rule == Rule::SoftLimit && state.has(rules::SOFT_RAISES) {
+                    return needed(place, IncreaseTarget::Limit, enough()?);
+                }
                 let has_credits = !matches!(blocking.rule, Rule::BurstLimit | Rule::SoftLimit);
                 let credits = quota.credits_at(now).filter(|_| has_credits).map_or(0, |it| it.raise());
                 let rolled_over = quota.period_at(now).map_or(0, |period| period.rolled_over.units());

@@ -57,7 +57,12 @@ impl State {
         let Some(account) = placed.scope.account(placed.resource) else { return [None; 2] };
         let standing = self.standing(place.0, account, now);
         match target {
-            IncreaseTarget::Limit => [standing.limit, Some(standing.taken())],
+            IncreaseTarget::Limit => {
+                let policy = &placed.quota.policy;
+                let is_for_soft_limit = policy.effective() >= Some(placed.increase.asked.amount);
+                let soft = if is_for_soft_limit { policy.enforced_soft_limit() } else { None };
+                [soft.map(|soft| placed.quota.lifted(soft, now)).or(standing.limit), Some(standing.taken())]
+            }
             IncreaseTarget::Guarantee => [placed.quota.policy.sharing().guarantee, Some(standing.taken())],
             IncreaseTarget::Cap(..) => {
                 let plain = self

@@ -243,6 +243,11 @@ impl Increases {
 }
 
 impl Policy {
+    /// The soft limit, if it denies requests once its grace has ended.
+    pub(crate) fn enforced_soft_limit(&self) -> Option<Amount> {
+        self.terms().grace_ms.and(self.terms().soft)
+    }
+
     /// Why a change to another policy ends the raises of the limit and the requests for one, if it does.
     pub(crate) fn ends_increases(&self, new: &Self) -> Option<&'static str> {
         // Autoscaling moves a limit by itself, so only its maximum can be cut.
@@ -359,7 +364,11 @@ impl Quota {
                 IncreaseTarget::Cap(..) => (after < before).then_some("the cap was cut"),
                 IncreaseTarget::Guarantee => new.effective().and(self.policy.ends_increases(new)),
             };
-            let is_covered = it.approved.is_none() && after >= Some(it.asked.amount);
+            let asked = Some(it.asked.amount);
+            // A request within the hard limit is for a higher soft limit.
+            let is_for_soft_limit = it.target == IncreaseTarget::Limit && before >= asked;
+            let after = if is_for_soft_limit { new.enforced_soft_limit().or(after) } else { after };
+            let is_covered = it.approved.is_none() && after >= asked;
             cut.map(str::to_owned)
                 .or_else(|| is_covered.then(|| format!("the {} now covers it", it.target.noun())))
         };

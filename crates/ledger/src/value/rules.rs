@@ -188,3 +188,7 @@ pub(crate) const SMALL_VICTIMS: Since = Since(17);
 pub(crate) const BOOKED_CUTS: Since = Since(17);
 /// The lots of a month merge once their windows have ended.
 pub(crate) const JOINED_LOTS: Since = Since(17);
+/// Of the lots that span the time of a refund, one that began or ended nearest to that time goes first.
+pub(crate) const NEAREST_REFUNDS: Since = Since(17);
+/// A raise may lie below the hard limit if it lifts a soft limit that can deny.
+pub(crate) const SOFT_RAISES: Since = Since(17);

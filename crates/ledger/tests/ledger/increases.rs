@@ -141,3 +141,29 @@ fn a_raise_pays_for_use_and_never_rolls_over() {
         }
     }
 }
+
+#[test]
+fn a_raise_below_the_hard_limit_lifts_only_a_soft_limit_that_denies() {
+    for (version, grace, is_raise) in
+        [(NEWEST, " grace=1m", true), (NEWEST, "", false), (16, " grace=1m", false)]
+    {
+        let mut ledger = Ledger::at(version);
+        ledger.grant(&format!("quota acme instances 100 soft=10{grace}"));
+        ledger.grant("reserve acme@instances=11");
+        ledger.now += HOUR_MS;
+        assert!(!ledger.would_grant("", "ask acme instances 10"));
+        assert_eq!(ledger.would_grant("", "ask acme instances 20"), is_raise);
+        if is_raise {
+            let id = ledger.grant("ask acme instances 20");
+            // The hard limit covers the request, which stays open all the same.
+            ledger.grant("quota acme instances 120 soft=10 grace=1m");
+            ledger.grant(&format!("approve {id}"));
+            ledger.grant("reserve acme@instances=9");
+            // Use above the raise starts a new grace, after which the raise is the ceiling.
+            assert!(ledger.would_grant("", "reserve acme@instances=100"));
+            ledger.grant("reserve acme@instances=1");
+            ledger.now += HOUR_MS;
+            assert!(!ledger.would_grant("", "reserve acme@instances=1"));
+        }
+    }
+}

@@ -132,6 +132,21 @@ fn a_refund_frees_a_cap_that_was_removed_and_set_again() {
 }
 
 #[test]
+fn a_refund_by_time_finds_a_single_spend_within_the_joined_lot_of_another_model() {
+    let mut ledger = aged_user(NEWEST, 0);
+    ledger.grant("price api_calls 0.002 label.model=rare");
+    for day in 1..=10 {
+        ledger.now += DAY_MS;
+        ledger.grant("consume acme/0@api_calls=1000 label.model=m0");
+        if day == 5 {
+            ledger.grant("consume acme/0@api_calls=100 label.model=rare");
+        }
+    }
+    ledger.grant("refund acme/0@api_calls=100 spent=5d_ago");
+    assert!(ledger.ask("refund acme/0@api_calls=1 label.model=rare").verdict.is_err());
+}
+
+#[test]
 fn the_quotas_of_one_tier_share_their_terms() {
     let state = gateway(2, 0).state;
     let quotas = state.rows().filter_map(|row| if let Row::Account(_, it) = row { it.quota } else { None });

@@ -121,6 +121,14 @@ fn nonzero_counts(report: &Report) -> Vec<(&'static str, u64)> {
 }
 
 #[test]
+fn an_unchanged_plan_changes_nothing_where_the_real_ledger_was_late() {
+    // No entry comes when the first hold expires, so the waiter's time to live starts with the third line.
+    let history = ["reserve acme/a@vcpus=8 ttl=70s", "reserve acme/a@vcpus=8 wait=1h ttl=100s"];
+    let retries = ["reserve acme/b@vcpus=8"; 3];
+    assert_eq!(what_if(&[], &[], &[&history[..], &retries].concat()), []);
+}
+
+#[test]
 fn a_what_if_reclaims_by_the_guarantees_of_its_plan() {
     let (with, without) = (&["quota acme/b vcpus inherit guarantee=4"], &["quota acme/b vcpus inherit"]);
     let history = &[

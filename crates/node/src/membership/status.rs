@@ -119,6 +119,7 @@ impl ClusterStatus {
         v1::NodeStatus {
             member: Some(encode_member(id, member)),
             role: v1::Role::Unreachable.into(),
+            voter: self.context.voters().contains(&id),
             problem,
             ..Default::default()
         }

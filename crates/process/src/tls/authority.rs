@@ -68,7 +68,7 @@ pub fn issue(
     days: Option<u32>,
 ) -> Result<Issued, Box<dyn Error>> {
     let ca_key =
-        KeyPair::from_pem(&authority.key).map_err(|_| "ca.key is no unencrypted PKCS #8 key in PEM")?;
+        KeyPair::from_pem(&authority.key).map_err(|_| "ca.key is not an unencrypted PKCS #8 key in PEM")?;
     let bundle = decode(&authority.certificate)?;
     let signer = signer(&bundle, &ca_key, now_ms)?;
     let issuer = Issuer::from_ca_cert_der(signer, ca_key)?;
@@ -115,7 +115,7 @@ fn signer<'a>(
     // X.509 version 1 has no extensions.
     let is_ca = parsed.is_ca() || parsed.extensions().is_empty();
     if !is_ca || matches!(parsed.key_usage(), Ok(Some(usage)) if !usage.value.key_cert_sign()) {
-        return Err("ca.pem is no CA: it needs CA:TRUE and the key usage keyCertSign".to_owned());
+        return Err("ca.pem is not a CA: it needs CA:TRUE and the key usage keyCertSign".to_owned());
     }
     verify::in_date(der, now_ms).map_err(|defect| format!("ca.pem {defect}"))?;
     Ok(der)

@@ -52,13 +52,13 @@ impl Files {
     fn certificates(&self, key: &str) -> Result<Vec<CertificateDer<'static>>, String> {
         let all: Result<Vec<_>, _> = CertificateDer::pem_slice_iter(&self.0[key]).collect();
         let all = all.ok().filter(|all| !all.is_empty() && all.iter().all(|der| parse(der).is_some()));
-        all.ok_or_else(|| format!("tls.{key} is no certificate in PEM"))
+        all.ok_or_else(|| format!("tls.{key} is not a certificate in PEM"))
     }
 
     /// The error of the parser is left out: it may quote the key.
     fn private_key(&self, key: &str) -> Result<PrivateKeyDer<'static>, String> {
         PrivateKeyDer::from_pem_slice(&self.0[key])
-            .map_err(|_| format!("tls.{key} is no unencrypted private key in PEM"))
+            .map_err(|_| format!("tls.{key} is not an unencrypted private key in PEM"))
     }
 
     fn roots(&self, key: &str) -> Result<Arc<RootCertStore>, String> {

@@ -21,7 +21,7 @@ pub(super) fn for_peers(
 ) -> Result<(), String> {
     let (leaf, intermediates) = (&chain[0], &chain[1..]);
     let now = UnixTime::since_unix_epoch(Duration::from_millis(now_ms));
-    let name = ServerName::try_from(name).map_err(|_| format!("needs {name}, which is no DNS name"))?;
+    let name = ServerName::try_from(name).map_err(|_| format!("needs {name}, which is not a DNS name"))?;
     let server = WebPkiServerVerifier::builder_with_provider(Arc::clone(&roots), provider()).build();
     let client = WebPkiClientVerifier::builder_with_provider(roots, provider()).build();
     let (Ok(server), Ok(client)) = (server, client) else { return Err("has no trusted CA".to_owned()) };

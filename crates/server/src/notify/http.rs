@@ -33,7 +33,7 @@ impl Endpoint {
             client = client.no_proxy().tls_certs_only(Vec::new());
         } else if let Some(pem) = ca {
             let roots = Certificate::from_pem_bundle(pem).ok().filter(|roots| !roots.is_empty());
-            client = client.tls_certs_merge(roots.ok_or("ca is no certificate in PEM")?);
+            client = client.tls_certs_merge(roots.ok_or("ca is not a certificate in PEM")?);
         }
         let client = client.build().map_err(|error| format!("make its client: {}", root_cause(&error)))?;
         Ok(Self { client, url })

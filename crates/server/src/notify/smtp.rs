@@ -154,14 +154,14 @@ impl Mailer {
 }
 
 fn mailbox(key: &str, text: &str) -> Result<Mailbox, String> {
-    text.parse().map_err(|_| format!("{key} has {text:?}, which is no e-mail address"))
+    text.parse().map_err(|_| format!("{key} has {text:?}, which is not an e-mail address"))
 }
 
 fn tls_parameters(host: &str, ca: Option<&[u8]>) -> Result<TlsParameters, String> {
     let mut builder = TlsParameters::builder(host.to_owned());
     if let Some(pem) = ca {
         builder = builder
-            .add_root_certificate(Certificate::from_pem(pem).map_err(|_| "ca is no certificate in PEM")?);
+            .add_root_certificate(Certificate::from_pem(pem).map_err(|_| "ca is not a certificate in PEM")?);
     }
     builder.build_rustls().map_err(|error| error.to_string())
 }

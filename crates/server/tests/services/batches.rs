@@ -96,7 +96,7 @@ async fn an_atomic_batch_can_be_asked_about_as_a_whole() {
     assert_eq!((bench.revision().await, bench.quota("acme/ml").await), before);
     let refused = bench.ledger.batch(ask(false, vec![part("1")])).await.expect_err("each on its own");
     assert_eq!(rejection(&refused).reason, {
-        let problem = "is for atomic batches; of this one each command would find another state";
+        let problem = "applies only to atomic batches";
         let malformed = v1::rejection::Malformed { field: "validate_only".into(), problem: problem.into() };
         Some(v1::rejection::Reason::Malformed(malformed))
     });

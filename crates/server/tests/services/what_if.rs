@@ -298,7 +298,7 @@ async fn bad_input_is_refused_by_name() {
     let mut history = History::new().await;
     let soft = json!([{"resource": "vcpus", "policy": {"limit": amount(1), "soft": "2"}}]);
     let cases = [
-        (json!({}), "names nothing"),
+        (json!({}), "is empty"),
         (json!({"plan": plan(1), "from_ms": 2, "to_ms": 1}), "to_ms"),
         (json!({"plan": plan(1), "max_events": 10_000_001}), "max_events"),
         (json!({"plan": {"scopes": [{"path": "acme", "quotas": quotas("unicorns", 1)}]}}), "unicorns"),

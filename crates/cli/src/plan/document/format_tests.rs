@@ -54,7 +54,7 @@ fn a_mistake_is_named_with_its_cause() {
         ("\n\nscopes:\n\n- pth: a", "line 5, column 3: scopes[0].pth"),
         ("scopes:\n- pth: a", "did you mean path?"),
         ("defaults: &a {limit: 1}", "must begin with x-"),
-        ("{\"a\\u001b[31m\\n\": 1}", "a\\u{1b}[31m\\n: is no field"),
+        ("{\"a\\u001b[31m\\n\": 1}", "a\\u{1b}[31m\\n is an unknown field"),
         ("```yaml\nscopes: []\n```", "code fence"),
         ("scopes: [{path: !Ref a}]", "tag !Ref"),
         ("x-a: &a [*a]", "contains it"),
@@ -114,16 +114,16 @@ fn a_batch_may_be_lines_an_array_indented_or_yaml() {
         assert_eq!((commands, numbers), (expected.clone(), lines.to_vec()), "{text}");
     }
     for (bad, said) in [
-        ("{\"job\": \"ň\", \"tag\": NaN}", "line 3, column 21: is not JSON: expected value"),
-        ("{\"tag\": 1", "line 3, column 9: is not JSON: a closing bracket"),
+        ("{\"job\": \"ň\", \"tag\": NaN}", "line 3, column 21: this is not JSON: expected value"),
+        ("{\"tag\": 1", "line 3, column 9: this is not JSON: a closing bracket"),
         (
             "{\"tag\": 1\n{}",
-            "line 4, column 1: is not JSON: expected `,` or `}`, in the value that begins on line 3",
+            "line 4, column 1: this is not JSON: expected `,` or `}`, in the value that begins on line 3",
         ),
-        ("{\"tag\" 1}", "line 3, column 8: is not JSON: expected `:`"),
-        ("{\"tag\": 1, }", "line 3, column 12: is not JSON: remove the comma"),
-        ("// later", "line 3, column 1: is a comment"),
-        ("{\"tag\": \"\\ud83e\"}", "line 3, column 9: is not JSON: the string has half"),
+        ("{\"tag\" 1}", "line 3, column 8: this is not JSON: expected `:`"),
+        ("{\"tag\": 1, }", "line 3, column 12: this is not JSON: remove the comma"),
+        ("// later", "line 3, column 1: this is a comment"),
+        ("{\"tag\": \"\\ud83e\"}", "line 3, column 9: this is not JSON: the string has half"),
     ] {
         assert_refused(Commands::parse(&format!("{one}\n\n{bad}")), &[said]);
     }
@@ -176,7 +176,7 @@ fn a_table_is_not_guessed_at() {
         ("scope,resource,limit,note\na,r,1,000,", "5 cells"),
         ("scope,resource,limit,note\na,r,1,000", "line 2: limit: 1,000 may be one number or two cells"),
         (&format!("a,r,1\nb,r,2,{}", "\"\n\",".repeat(600_000)), "line 2: the row is longer"),
-        ("scope,resource,limit\na,,5", "line 2: resource: is empty"),
+        ("scope,resource,limit\na,,5", "line 2: resource is empty"),
         ("scope,resource,limit,sofft\na,r,1,1", "did you mean soft?"),
         ("scope,resource,limit,unit\na,r,1,TB", "column of units"),
         ("scope,resource,limit,note\na,r,1,\"x\nb,r,2,\n", "line 2: the closing quote"),

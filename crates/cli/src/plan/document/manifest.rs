@@ -103,7 +103,7 @@ impl Manifests {
             } else {
                 let value = documents.value()?;
                 if entries.iter().any(|(known, _)| known.name == key.name) {
-                    let problem = "is said twice: put a line with --- between two objects";
+                    let problem = "is given twice: put a line with --- between two objects";
                     return Err(key.at.problem(problem).under(&key.name));
                 }
                 if ["apiVersion", "kind", "metadata", "spec"].contains(&&*key.name) {
@@ -247,7 +247,7 @@ pub(super) fn check_fields(node: &Node, subject: &str, fields: &[&str]) -> Resul
     let Some((key, _)) = entries(node)?.iter().find(|(key, _)| !fields.contains(&&*key.name)) else {
         return Ok(());
     };
-    Err(key.at.problem(format!("is no field of {subject}, which has {}", fields.join(", "))).under(&key.name))
+    Err(key.at.problem(format!("is an unknown field; {subject} has {}", fields.join(", "))).under(&key.name))
 }
 
 /// The entries of a mapping in which no key is repeated.
@@ -255,7 +255,7 @@ pub(super) fn entries(node: &Node) -> Result<&[(Key, Node)], Problem> {
     let Value::Mapping(entries) = &node.value else { return Err(expected("a mapping", node)) };
     let mut keys = HashSet::new();
     match entries.iter().find(|(key, _)| !keys.insert(&key.name)) {
-        Some((key, _)) => Err(key.at.problem("is said twice").under(&key.name)),
+        Some((key, _)) => Err(key.at.problem("is given twice").under(&key.name)),
         None => Ok(entries),
     }
 }
@@ -263,7 +263,7 @@ pub(super) fn entries(node: &Node) -> Result<&[(Key, Node)], Problem> {
 fn namespace(metadata: &Node) -> Result<Option<&str>, Problem> {
     let is_misspelled = |name: &str| name != "namespace" && closest(name, ["namespace"]).is_some();
     if let Some((key, _)) = entries(metadata)?.iter().find(|(key, _)| is_misspelled(&key.name)) {
-        return Err(key.at.problem("is no field of metadata; did you mean namespace?").under(&key.name));
+        return Err(key.at.problem("is an unknown field; did you mean namespace?").under(&key.name));
     }
     let name =
         metadata.get("namespace").map(text_of).transpose().map_err(|problem| problem.under("namespace"))?;

@@ -18,7 +18,7 @@ use super::words;
 use crate::args::values;
 
 const NOTHING: &str = "has nothing behind it: write what it shall be, or leave it out";
-const TWICE: &str = "is said twice";
+const TWICE: &str = "is given twice";
 
 /// An item of a top-level list. Its bytes are a whole message of the document's type, with that item alone.
 #[derive(Debug, Clone, Copy)]
@@ -244,9 +244,11 @@ fn field_of(
 ) -> Result<(FieldDescriptor, bool), Problem> {
     let Some((field, in_words)) = words::field(message, &key.name) else {
         let names = words::names(message);
-        let hint = closest(&key.name, names.split(", ")).map(|name| format!("; did you mean {name}?"));
-        let (of, hint) = (message.name(), hint.unwrap_or_default());
-        return Err(key.at.problem(format!("is no field of {of}, which has {names}{hint}")));
+        let hint = match closest(&key.name, names.split(", ")) {
+            Some(name) => format!("did you mean {name}?"),
+            None => format!("{} has {names}", message.name()),
+        };
+        return Err(key.at.problem(format!("is an unknown field; {hint}")));
     };
     let oneof = field.containing_oneof();
     for other in said.iter() {
@@ -254,7 +256,7 @@ fn field_of(
             return Err(key.at.problem(TWICE));
         }
         if oneof.is_some() && other.containing_oneof() == oneof {
-            return Err(key.at.problem(format!("stands beside {}: only one of them can be", other.name())));
+            return Err(key.at.problem(format!("is given together with {}: keep one", other.name())));
         }
     }
     said.push(field.clone());

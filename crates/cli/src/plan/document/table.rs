@@ -360,7 +360,8 @@ fn caps(at: Position, mut cell: &str, notation: &Notation) -> Result<Vec<String>
     }
     let mut caps = Vec::new();
     while !cell.is_empty() {
-        let no_cap = || format!("\"{}\" is no cap like 20/day; --ignore leaves a column out", excerpt(cell));
+        let no_cap =
+            || format!("\"{}\" is not a cap like 20/day; --ignore leaves a column out", excerpt(cell));
         let (amount, rest) = cell.split_once('/').ok_or_else(|| at.problem(no_cap()))?;
         let (window, rest) = word(rest.trim());
         let (selector, rest) = Some(word(rest)).filter(|it| it.0.contains('=')).unwrap_or(("", rest));

@@ -179,13 +179,13 @@ fn what_is_said_twice_is_refused_with_its_place() {
         ("scopes: [{path: a, child_policy: unchecked, childPolicy: unchecked}]", "childPolicy"),
     ] {
         let problem = parse::<v1::Plan>(text).expect_err(text);
-        assert!(problem.contains("is said twice") && problem.contains(place), "{text}: {problem}");
+        assert!(problem.contains("is given twice") && problem.contains(place), "{text}: {problem}");
     }
     let problem = policy("{limit: {amount: 1, inherit: {}}}").expect_err("two limits");
     assert!(problem.contains("limit.inherit") && problem.contains("beside amount"), "{problem}");
     let line = r#"{"release": {"hold_id": 1, "hold_id": 2}}"#;
     let problem = parse_json::<v1::BatchCommand>(line).expect_err("two holds");
-    assert!(problem.contains("is said twice") && problem.contains("column"), "{problem}");
+    assert!(problem.contains("is given twice") && problem.contains("column"), "{problem}");
     let line = r#"{"reserve": {}, "commit": {}}"#;
     let problem = parse_json::<v1::BatchCommand>(line).expect_err("two commands");
     assert!(problem.contains("beside reserve"), "{problem}");

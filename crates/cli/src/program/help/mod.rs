@@ -1,8 +1,8 @@
-//! The layout of `--help`: verbs in groups, global options apart, and examples.
+//! The layout of `--help`: subcommands in groups, examples first, and the global options once.
 
 use std::fmt::Write as _;
 
-use clap::Command;
+use clap::{Arg, Command};
 
 use crate::args::global::GLOBAL_OPTIONS;
 
@@ -13,6 +13,9 @@ const TO_TRY: &str =
     "  quorate dev                                          # a node; go on in another terminal
   quorate scope create acme && quorate quota set acme memory_gb 20
   quorate reserve acme:memory_gb=16                    # granted once, then denied";
+
+const VERB_TEMPLATE: &str = "{about-with-newline}\n{before-help}{usage-heading} {usage}\n\n{all-args}{after-help}\n\n\
+                             `quorate --help` has the global options, such as --endpoints, --token-file and --output.";
 
 const GROUPS: [(&str, &[&str]); 7] = [
     (
@@ -45,11 +48,39 @@ pub(crate) fn lay_out(program: Command) -> Command {
         }
     }
     let _ = write!(template, "\n{header}{GLOBAL_OPTIONS}:{header:#}\n{{options}}{{after-help}}");
-    program.help_template(template).mut_subcommands(|verb| with_examples(verb, "quorate"))
+    // clap copies a global option into each subcommand that has none of that id.
+    let globals = program.get_arguments().filter(|option| option.is_global_set());
+    let hidden: Vec<Arg> = globals.map(|option| option.clone().hide(true)).collect();
+    program.help_template(template).mut_subcommands(|verb| {
+        let is_new = |option: &&Arg| verb.get_arguments().all(|own| own.get_id() != option.get_id());
+        let hidden: Vec<Arg> = hidden.iter().filter(is_new).cloned().collect();
+        with_examples(verb.args(hidden), "quorate", examples_first)
+    })
+}
+
+/// A manual page has its examples at the end.
+pub(crate) fn for_manual_pages(program: Command) -> Command {
+    program.mut_subcommands(|verb| {
+        with_examples(verb, "quorate", |verb, examples| match examples {
+            Some(examples) => {
+                let notes = verb.get_after_help().map(|notes| format!("\n\n{notes}")).unwrap_or_default();
+                verb.after_help(examples + &notes)
+            }
+            None => verb,
+        })
+    })
+}
+
+fn examples_first(verb: Command, examples: Option<String>) -> Command {
+    let verb = verb.help_template(VERB_TEMPLATE);
+    match examples {
+        Some(examples) => verb.before_help(examples),
+        None => verb,
+    }
 }
 
 /// A command with subcommands shows the first example of each.
-fn with_examples(verb: Command, parent: &str) -> Command {
+fn with_examples(verb: Command, parent: &str, place: fn(Command, Option<String>) -> Command) -> Command {
     let path = format!("{parent} {}", verb.get_name());
     let lines: Vec<_> = match verb.has_subcommands() {
         true => {
@@ -58,12 +89,8 @@ fn with_examples(verb: Command, parent: &str) -> Command {
         }
         false => examples_of(path.clone()).collect(),
     };
-    let verb = verb.mut_subcommands(|below| with_examples(below, &path));
-    if lines.is_empty() {
-        return verb;
-    }
-    let notes = verb.get_after_help().map(|notes| format!("\n\n{notes}")).unwrap_or_default();
-    verb.after_help(format!("Examples:\n  {}{notes}", lines.join("\n  ")))
+    let examples = (!lines.is_empty()).then(|| format!("Examples:\n  {}", lines.join("\n  ")));
+    place(verb.mut_subcommands(|below| with_examples(below, &path, place)), examples)
 }
 
 fn examples_of(path: String) -> impl Iterator<Item = &'static str> {

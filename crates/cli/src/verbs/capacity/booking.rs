@@ -54,7 +54,7 @@ pub struct ExtendBookingArgs {
 }
 
 const HELP: &str = "\
-Draw on it with `quorate reserve --booking ID`. Exit codes: 0 booked, 3 no room or locked.";
+Draw on it with `quorate reserve --booking ID`. Exit codes: 0 booked, 3 not available or locked.";
 
 #[derive(Debug, Args)]
 #[command(after_help = HELP)]
@@ -71,7 +71,7 @@ pub struct CreateBookingArgs {
     /// What it is for
     #[arg(long, value_name = "TEXT", default_value = "", hide_default_value = true)]
     purpose: String,
-    /// A window on which nothing has drawn after so long lapses, such as 15m [default: never]
+    /// Cancel a window that is still unused after this long, such as 15m [default: never]
     #[arg(long, value_name = "DURATION", value_parser = span)]
     lapse_after: Option<u64>,
     /// Repeat the window at the same local time

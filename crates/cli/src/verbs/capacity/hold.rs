@@ -157,6 +157,9 @@ pub struct ListHoldsArgs {
     /// For this job
     #[arg(long, value_parser = values::wanted)]
     job: Option<String>,
+    /// Reserved with this --name
+    #[arg(long, value_parser = values::wanted)]
+    name: Option<String>,
     /// For this consumer
     #[arg(long, value_parser = values::wanted)]
     consumer: Option<String>,
@@ -344,11 +347,12 @@ impl HoldCommand {
 
 impl ListHoldsArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { scope, job, consumer, labels, include_waiters, extent, read } = self;
+        let Self { scope, job, name, consumer, labels, include_waiters, extent, read } = self;
         let labels = values::labels(labels).map_err(Failure::Usage)?;
         let filters = &v1::ListHoldsRequest {
             scope: scope.unwrap_or_default(),
             job: job.unwrap_or_default(),
+            name: name.unwrap_or_default(),
             consumer: consumer.unwrap_or_default(),
             include_waiters,
             labels,

@@ -17,11 +17,11 @@ use crate::render::time::utc_and_distance;
 
 #[derive(Debug, Subcommand)]
 pub enum QueueCommand {
-    /// Show the waiters, in the order in which they would be examined now
+    /// Show the queued requests, in the order in which they would be examined now
     List(ListArgs),
-    /// Show the position of a waiter among those that you may see, and why it waits
+    /// Show the position of a queued request among those that you may see, and why it waits
     Explain(ExplainArgs),
-    /// Change the priority of a waiter; needs the permission quotas
+    /// Change the priority of a queued request; needs the permission quotas
     Prioritize(PrioritizeArgs),
     /// Give notice to borrowers until a quota's use fits its limit, as after a cut; needs the permission quotas
     Reclaim(ReclaimArgs),

@@ -77,7 +77,7 @@ pub struct ExportArgs {
     /// This scope and what is below, with all resources and templates [default: everything]
     #[arg(value_parser = values::wanted)]
     scope: Option<String>,
-    /// Only the scopes at most so many levels below: 0 is the scope itself, or the roots
+    /// Only the scopes at most this many levels below: 0 is the scope itself, or the roots
     #[arg(long, value_name = "N")]
     depth: Option<u32>,
     /// Omit the quotas that are as the template of their scope says

@@ -32,7 +32,7 @@ pub struct GetQuotaArgs {
 
 #[derive(Debug, Args)]
 pub struct ListQuotasArgs {
-    /// Where to begin [default: all trees]
+    /// The subtree to cover [default: all trees]
     #[arg(value_parser = values::wanted)]
     scope: Option<String>,
     #[command(flatten)]

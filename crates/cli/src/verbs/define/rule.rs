@@ -68,7 +68,7 @@ pub struct PutArgs {
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// Where to begin [default: all trees]
+    /// The subtree to cover [default: all trees]
     #[arg(value_parser = values::wanted)]
     scope: Option<String>,
     #[command(flatten)]

@@ -3,7 +3,8 @@
 //! Knows nothing of quotas.
 
 use clap::{Args, Subcommand, ValueEnum};
-use quorate_client::{Client, v1};
+use quorate_client::{Client, ClientError, v1};
+use tonic::Code;
 
 use super::default_rule::DefaultRuleArgs;
 use crate::args::values;
@@ -72,6 +73,9 @@ pub struct CreateScopeArgs {
     /// To find it by; may be given several times
     #[arg(long = "label", value_name = "KEY=VALUE", value_parser = values::label)]
     labels: Vec<(String, String)>,
+    /// First create the missing scopes above it, without --kind and --label
+    #[arg(long, short, conflicts_with_all = ["preview", "schema", "child_policy"])]
+    parents: bool,
     #[command(flatten)]
     tree: TreeArgs,
     #[command(flatten)]
@@ -106,9 +110,9 @@ pub struct UpdateScopeArgs {
 pub struct MoveScopeArgs {
     /// Where it is now, such as acme/ml/alice
     from: String,
-    /// Where it shall be, in the same tree, such as acme/web/alice; for a root, its new name
+    /// Its new path, in the same tree, such as acme/web/alice; for a root, its new name
     to: String,
-    /// Move although there is no room above; it is recorded
+    /// Move although it exceeds a limit above; that is recorded
     #[arg(long)]
     force: bool,
     #[command(flatten)]
@@ -141,7 +145,7 @@ pub struct DeleteScopeArgs {
     /// Also the scopes below
     #[arg(long)]
     recursive: bool,
-    /// Only if auto-create would make it again with the same room
+    /// Only if auto-create would make it again with the same available amounts
     #[arg(long, conflicts_with = "recursive")]
     if_idle: bool,
     #[command(flatten)]
@@ -150,7 +154,7 @@ pub struct DeleteScopeArgs {
 
 #[derive(Debug, Args)]
 pub struct ListScopesArgs {
-    /// Where to begin [default: all trees]
+    /// The subtree to cover [default: all trees]
     #[arg(value_parser = values::wanted)]
     path: Option<String>,
     /// Only those with this label; may be given several times
@@ -212,7 +216,7 @@ impl ScopeCommand {
 
 impl CreateScopeArgs {
     async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let Self { path, kind, labels, tree, preview } = self;
+        let Self { path, kind, labels, parents, tree, preview } = self;
         let done = format!("created: scope {path}");
         let message = v1::CreateScopeRequest {
             path,
@@ -223,9 +227,43 @@ impl CreateScopeArgs {
             validate_only: preview.is_wanted(),
             ..Default::default()
         };
+        if parents {
+            create_parents(context, &message.path).await?;
+        }
         let response = context.send(message, Client::create_scope).await?;
         show(context, preview, &done, &response).await
     }
+}
+
+/// Each parent is a command of its own, so that a repeat under a key or a request id stays the same command.
+async fn create_parents(context: &mut Context<'_>, path: &str) -> Result<(), Failure> {
+    let (client, path) = (&context.client, path.trim_end_matches('/'));
+    let mut missing = Vec::new();
+    for (end, _) in path.rmatch_indices('/') {
+        match client.get_scope(&path[..end]).await {
+            Err(ClientError::Rejected { status, .. }) if status.code() == Code::NotFound => {
+                missing.push(&path[..end])
+            }
+            // The command itself reports a malformed path or a missing permission.
+            Ok(_) | Err(ClientError::Rejected { .. }) => break,
+            Err(error) => return Err(error.into()),
+        }
+    }
+    for parent in missing.into_iter().rev() {
+        let message = v1::CreateScopeRequest { path: parent.to_owned(), ..Default::default() };
+        match client.with_new_id(|id| client.create_scope(id, message.clone())).await {
+            Ok(_) => context.output.note(&format!("created the parent scope {parent}")),
+            Err(ClientError::Rejected { status, .. }) if status.code() == Code::AlreadyExists => {}
+            // Its request id is not that of the command, so it must not be offered for a repeat.
+            Err(ClientError::Unknown { last, .. }) => {
+                return Err(Failure::File(format!(
+                    "scope {parent} may not have been created ({last}); repeat the command"
+                )));
+            }
+            Err(error) => return Err(error.into()),
+        }
+    }
+    Ok(())
 }
 
 /// No value takes the label away, as in kubectl.

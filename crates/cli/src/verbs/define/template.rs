@@ -94,7 +94,7 @@ Exit codes: 0 no scope differs from its template, 5 some do.";
 #[derive(Debug, Args)]
 #[command(after_help = DRIFT_HELP)]
 pub struct DriftArgs {
-    /// Where to begin [default: everything]
+    /// The subtree to cover [default: everything]
     #[arg(value_parser = values::wanted)]
     scope: Option<String>,
     #[command(flatten)]

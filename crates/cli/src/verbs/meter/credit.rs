@@ -59,7 +59,7 @@ pub struct AddArgs {
     /// Its expiry [default: none]
     #[arg(long, value_name = "TIME")]
     until: Option<Moment>,
-    /// Lower the open month of a customer instead; it needs no quota, and adds no room
+    /// Lower the open month of a customer instead; it needs no quota, and raises no limit
     #[arg(long, conflicts_with_all = ["priority", "from", "until"])]
     discount: bool,
     #[command(flatten)]

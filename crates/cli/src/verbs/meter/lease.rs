@@ -43,7 +43,7 @@ pub struct ReportArgs {
     /// The most to add; near the end of the budget it gets less, or nothing
     #[arg(long, value_name = "AMOUNT", value_parser = values::amount)]
     top_up: Option<String>,
-    /// Renew it for so long from now, such as 30s
+    /// Renew it for this long from now, such as 30s
     #[arg(long, value_name = "DURATION", value_parser = span)]
     ttl: Option<u64>,
 }

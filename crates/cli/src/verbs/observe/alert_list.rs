@@ -15,7 +15,7 @@ use crate::render::output::{Output, or_dash, table, text_or_dash};
 
 #[derive(Debug, Args)]
 pub struct ListArgs {
-    /// Where to begin [default: all trees]
+    /// The subtree to cover [default: all trees]
     #[arg(value_parser = values::wanted)]
     scope: Option<String>,
     /// Show the incidents instead: what has fired and not resolved

@@ -28,6 +28,7 @@ use serde_json::json;
 use tokio::task::JoinHandle;
 
 use crate::args::times::Bound;
+use crate::args::values;
 use crate::call::context::Context;
 use crate::call::event_source::{Events, LineageArg};
 use crate::call::failure::Failure;
@@ -61,7 +62,7 @@ pub struct ExportEventsArgs {
     /// What to write
     #[arg(long, value_enum, default_value_t = ExportForm::Jsonl)]
     form: ExportForm,
-    /// Where to; it appears when it is complete [default: standard output]
+    /// The file, which appears when it is complete; - for standard output [default: -]
     #[arg(long, short = 'o', value_name = "FILE")]
     out: Option<PathBuf>,
     /// Export what the node asked has applied: needs no quorum, and may lack acknowledged events
@@ -88,12 +89,12 @@ pub struct ProveArgs {
     /// Its revision
     #[arg(value_parser = clap::value_parser!(u64).range(1..))]
     revision: u64,
-    /// The verifier key of a node whose signature is believed [default: that of the node that is asked]
+    /// The verifier key of a node whose signature you trust [default: that of the node that is asked]
     #[arg(long, value_name = "KEY")]
     key: Vec<NoteVerifier>,
 }
 
-/// Remove the oldest events from all nodes, for good
+/// Remove the oldest events from all nodes, permanently
 #[derive(Debug, Args)]
 pub struct CompactArgs {
     /// The last event to remove
@@ -114,7 +115,7 @@ pub struct ExpireArgs {
 const VERIFY_HELP: &str = "\
 Every event must be the next one and what its hash says; every decision must follow from the rules
 (from event 1 or from a snapshot on); and the tree and the state must be what was signed. Without
---key the keys in the export are believed: it may then be whole and still be somebody else's. The keys
+--key the keys in the export are trusted, so it may be intact and still come from another cluster. The keys
 of the nodes are shown by `quorate cluster status --output json` (verifier_key).
 
 Exit codes: 0 it verifies, 1 it does not: the first event that does not fit is named.";
@@ -128,7 +129,7 @@ pub struct VerifyArgs {
     /// A file with a checkpoint from before, which must fit; may be given more than once
     #[arg(long, value_name = "FILE")]
     checkpoint: Vec<PathBuf>,
-    /// The verifier key of a node whose signature is believed; may be given more than once
+    /// The verifier key of a node whose signature you trust; may be given more than once
     #[arg(long, value_name = "KEY")]
     key: Vec<NoteVerifier>,
     /// It may end before its checkpoint: it was exported with --to. An archive may have lost its oldest events
@@ -176,7 +177,7 @@ impl ExportEventsArgs {
         if !problem.is_empty() {
             return Err(Failure::Usage(problem));
         }
-        match &self.out {
+        match values::named_file(self.out.as_deref()) {
             None => {
                 let stdout = io::stdout();
                 if matches!(self.form, ExportForm::Protobuf) && stdout.is_terminal() {
@@ -191,7 +192,7 @@ impl ExportEventsArgs {
             }
             // Under another name until it is whole: nobody takes a part for it.
             Some(path) => {
-                let mut part = path.clone().into_os_string();
+                let mut part = path.as_os_str().to_owned();
                 part.push(".part");
                 let file = File::create(&part).map_err(|error| named(&part, &error))?;
                 if let Err(failure) = self.write(context, &checkpoint, to, Vec::new(), file).await {

@@ -16,6 +16,7 @@ use quorate_codec::proof::signed_note::NoteVerifier;
 use super::audit;
 use super::audit::ExportForm;
 use crate::args::times::Bound;
+use crate::args::values;
 use crate::call::context::{Context, now_ms};
 use crate::call::event_source::LineageArg;
 use crate::call::failure::Failure;
@@ -50,19 +51,19 @@ pub struct ComplianceArgs {
     /// What to write [default: by the extension of --out, or else as --output says]
     #[arg(long, value_enum)]
     format: Option<ReportFormat>,
-    /// Where to [default: standard output]
+    /// The file; - for standard output [default: -]
     #[arg(long, short = 'o', value_name = "FILE")]
     out: Option<PathBuf>,
     /// Read this export of events or this archive, and ask no node; - for standard input
     #[arg(long, value_name = "FILE")]
     export: Option<String>,
     /// Keep the export from which the report can be reproduced; it has the events of all trees
-    #[arg(long, value_name = "FILE", conflicts_with = "export")]
+    #[arg(long, value_name = "FILE", conflicts_with = "export", value_parser = values::file_to_write)]
     save_export: Option<PathBuf>,
-    /// The verifier key of a node whose signature is believed [default: the one in the export]
+    /// The verifier key of a node whose signature you trust [default: the one in the export]
     #[arg(long, value_name = "KEY")]
     key: Vec<NoteVerifier>,
-    /// List at most so many findings of each check, violations first; all are counted
+    /// List at most this many findings of each check, violations first; all are counted
     #[arg(long, value_name = "N", default_value_t = 10_000, value_parser = clap::value_parser!(u32).range(1..=1_000_000))]
     max_findings: u32,
     /// Decide every event again from the first, instead of beginning with a signed state before --from
@@ -141,7 +142,7 @@ impl ComplianceArgs {
 
     fn query(&self) -> Result<Query, Failure> {
         let export = self.export.as_deref().map(Path::new).or(self.save_export.as_deref());
-        if let Some((export, out)) = export.zip(self.out.as_deref())
+        if let Some((export, out)) = export.zip(values::named_file(self.out.as_deref()))
             && resolved(export)? == resolved(out)?
         {
             return Err(Failure::Usage("--out would overwrite the export: name another file".to_owned()));
@@ -166,7 +167,7 @@ impl ComplianceArgs {
             ReportFormat::Json => report.json()?,
             ReportFormat::Csv => report.csv()?,
         };
-        match &self.out {
+        match values::named_file(self.out.as_deref()) {
             Some(path) => fs::write(path, text).map_err(|error| Failure::file(path, &error)),
             None => Ok(output.raw(text.as_bytes())?),
         }

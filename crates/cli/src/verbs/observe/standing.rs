@@ -6,7 +6,7 @@ use quorate_describe::utc;
 
 use crate::args::times::span;
 use crate::args::values;
-use crate::call::advice::advice;
+use crate::call::advice::remedies;
 use crate::call::context::Context;
 use crate::call::failure::Failure;
 use crate::call::read::ReadArgs;
@@ -84,7 +84,7 @@ fn quota_table(quotas: &[v1::QuotaStanding], has_amount: bool) -> String {
         let [limit, available] = [quota.limit.as_deref(), available].map(bound);
         vec![quota.resource.clone(), quota.unit.clone(), limit, quota.used.clone(), available]
     });
-    table(&["resource", "unit", "#limit", "#used", "#available"], rows)
+    table(&["resource", "unit", "#limit", "#used+held", "#available"], rows)
 }
 
 fn text(standing: &v1::GetStandingResponse, has_amount: bool) -> String {
@@ -128,7 +128,8 @@ fn text(standing: &v1::GetStandingResponse, has_amount: bool) -> String {
 }
 
 fn details(quota: &v1::QuotaStanding, now: u64) -> String {
-    let mut text = advice(quota, false);
+    let mut text = one_line(&quota.advice);
+    text.extend(remedies(quota, false).iter().map(|line| format!("\n{line}")));
     let debt = quota.debt.clone().filter(|debt| debt != "0");
     let borrowable = quota.borrowable.clone().filter(|_| quota.borrowable != quota.available);
     for (name, amount) in [
@@ -141,7 +142,8 @@ fn details(quota: &v1::QuotaStanding, now: u64) -> String {
         text.extend(amount.iter().map(|amount| format!("\n  {name}: {amount}")));
     }
     for it in &quota.constraints {
-        text += &format!("\n  {}: {} used, {} left", one_line(&it.description), it.used(), it.remaining());
+        text +=
+            &format!("\n  {}: {} used+held, {} left", one_line(&it.description), it.used(), it.remaining());
         if it.resets_at_ms > 0 {
             text += &format!(", resets {}", quorate_describe::distance(it.resets_at_ms, now));
         }

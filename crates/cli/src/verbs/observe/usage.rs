@@ -46,7 +46,7 @@ pub struct TreeArgs {
     /// Only this resource
     #[arg(long, value_name = "NAME", value_parser = values::wanted)]
     resource: Option<String>,
-    /// Only scopes at most so many levels below
+    /// Only scopes at most this many levels below
     #[arg(long, value_name = "N")]
     depth: Option<u32>,
     #[command(flatten)]
@@ -125,7 +125,7 @@ pub enum HistoryCommand {
 pub struct HistoryOfQuota {
     #[command(flatten)]
     quota: QuotaName,
-    /// Also show the requests that this quota denied, for lack of headroom or by its lock
+    /// Also show the requests that this quota denied, by its limit or its lock
     #[arg(long)]
     denials: bool,
     #[command(flatten)]
@@ -219,7 +219,8 @@ fn usage_text(response: &v1::GetUsageResponse) -> String {
             or_dash(usage.utilisation.as_deref().map(percent)),
         ]
     });
-    let headers = ["scope", "resource", "#limit", "#used", "#held", "#obtainable", "#available", "#taken"];
+    let headers =
+        ["scope", "resource", "#limit", "#used", "#held", "#obtainable", "#available", "#utilization"];
     let mut text = table(&headers, rows);
     for sum in &response.sums {
         text.push_str(&format!("\n{}: used {}, held {}", sum.resource, sum.used, sum.held));
@@ -402,7 +403,7 @@ impl ProjectionCommand {
                 let response = context.client.list_projections().await?;
                 Ok(context.output.show(&response, |response| {
                     let rows = response.projections.iter().map(|projection| {
-                        let state = if projection.rebuilding { "being made" } else { "-" };
+                        let state = if projection.rebuilding { "rebuilding" } else { "-" };
                         vec![
                             projection.name.clone(),
                             projection.revision.to_string(),
@@ -418,7 +419,7 @@ impl ProjectionCommand {
                 context.client.rebuild_projection(&name).await?;
                 let done = v1::RebuildProjectionResponse {};
                 Ok(context.output.show(&done, |_| {
-                    format!("{name} is being made anew: quorate projection list shows how far it is")
+                    format!("{name} is being rebuilt; for its progress, see: quorate projection list")
                 })?)
             }
         }

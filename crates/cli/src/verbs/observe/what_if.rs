@@ -25,7 +25,7 @@ pub struct WhatIf {
     /// Its end [default: now]
     #[arg(long, value_name = "TIME")]
     until: Option<Bound>,
-    /// Stop after about so many events [default: 10000000, the most]
+    /// Stop after about this many events [default: 10000000, the most]
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u32).range(1..=10_000_000))]
     max_events: Option<u32>,
 }

@@ -34,7 +34,7 @@ pub enum BackupCommand {
 
 #[derive(Debug, Args)]
 pub struct CreateArgs {
-    /// Where to; it appears when it is complete and verified. - for standard output
+    /// The file, which appears when it is complete and verified; - for standard output
     #[arg(long, short = 'o', value_name = "FILE")]
     out: PathBuf,
     /// Back up what the node asked has applied: needs no quorum, and may lack acknowledged commands
@@ -53,8 +53,8 @@ pub struct ListArgs {
 
 const VERIFY_HELP: &str = "\
 Every frame must match its checksum, and the state and the events must be those of the signed
-checkpoint. Without --key the key in the backup is believed: it may then be whole and still be
-somebody else's.
+checkpoint. Without --key the key in the backup is trusted, so it may be intact and still come from
+another cluster.
 
 Exit codes: 0 it verifies, 1 it does not.";
 
@@ -63,7 +63,7 @@ Exit codes: 0 it verifies, 1 it does not.";
 pub struct VerifyArgs {
     /// A backup: a file, an s3:// URL, or - for standard input
     file: String,
-    /// The verifier key of a node whose signature is believed; may be given more than once
+    /// The verifier key of a node whose signature you trust; may be given more than once
     #[arg(long, value_name = "KEY")]
     key: Vec<NoteVerifier>,
 }
@@ -78,7 +78,8 @@ impl CreateArgs {
         }
         // Renaming would put a file in the place of a device or a pipe.
         if fs::metadata(&self.out).is_ok_and(|metadata| !metadata.is_file()) {
-            let problem = format!("{} is no regular file; name one, or stream with -o -", self.out.display());
+            let problem =
+                format!("{} is not a regular file; name one, or stream with -o -", self.out.display());
             return Err(Failure::Usage(problem));
         }
         // Under another name until it is whole, so that an older backup of this name survives a failure.

@@ -16,7 +16,7 @@ const DIGEST_SHOWN: usize = 12;
 
 #[derive(Debug, Subcommand)]
 pub enum ClusterCommand {
-    /// Write a CA, certificates, configurations and credentials for a closed cluster; needs no node
+    /// Write a CA, certificates, configurations and credentials for a secured cluster; needs no node
     New(provision::NewArgs),
     /// Write the configuration and the certificate of a node that joins or replaces a member; needs no node
     NewNode(new_node::NewNodeArgs),
@@ -239,8 +239,7 @@ fn quorum_hint(nodes: &[v1::NodeStatus]) -> Option<String> {
         );
     }
     let voters = answering().filter(|node| node.voter).count();
-    // Whether a node that does not answer has a vote is not known.
-    let silent = nodes.len() - answering().count();
+    let silent = nodes.iter().filter(|node| node.voter).count() - voters;
     if silent == 0 || voters > silent {
         let leader = answering().filter(|node| node.role() == v1::Role::Leader).max_by_key(|node| node.term);
         let is_lost =
@@ -250,9 +249,8 @@ fn quorum_hint(nodes: &[v1::NodeStatus]) -> Option<String> {
         });
     }
     Some(format!(
-        "{silent} of {} members do not answer; if they are voters there is no quorum, and nothing is decided until \
-             more of them run",
-        nodes.len()
+        "{silent} of {} voters do not answer, so there is no quorum; nothing is decided until more of them run",
+        voters + silent
     ))
 }
 

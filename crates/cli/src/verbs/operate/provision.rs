@@ -38,7 +38,7 @@ pub struct NewArgs {
     /// Archive all events, in an absolute folder that the nodes share or in s3://BUCKET/PREFIX
     #[arg(long, value_name = "DESTINATION", value_parser = destination)]
     archive: Option<String>,
-    /// Keep archived events on the nodes for so long, such as 7d [default: for ever]
+    /// Keep archived events on the nodes for this long, such as 7d [default: forever]
     #[arg(long, value_name = "DURATION", requires = "archive", value_parser = retention)]
     retention: Option<u64>,
     #[command(flatten)]

@@ -51,7 +51,10 @@ impl ReplaceArgs {
             let is_learner = new.is_some_and(|new| !new.voter);
             let advice = is_learner
                 .then(|| format!("; to give node {node_id} a vote, run: quorate cluster promote {node_id}"));
-            return Err(Failure::Usage(format!("node {old_id} is no member{}", advice.unwrap_or_default())));
+            return Err(Failure::Usage(format!(
+                "node {old_id} is not a member{}",
+                advice.unwrap_or_default()
+            )));
         };
         if old_id == node_id {
             return Err(Failure::Usage(

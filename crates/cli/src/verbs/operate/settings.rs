@@ -44,7 +44,7 @@ struct Changes {
     /// How far ahead a tenant's booking may end; 0s for any time
     #[arg(long, value_name = "DURATION", value_parser = quorate_base::values::duration::parse)]
     booking_horizon: Option<u64>,
-    /// How many waiters a tenant's subtree may have
+    /// How many queued requests a tenant's subtree may have
     #[arg(long, value_name = "N", value_parser = clap::value_parser!(u64).range(Setting::WaiterLimit.range()))]
     waiter_limit: Option<u64>,
     /// How long smaller requests may overtake the head of a queue

@@ -11,7 +11,7 @@ use crate::render::output::Output;
 
 #[derive(Debug, Args)]
 pub struct ManArgs {
-    /// Write a page for every verb into this directory instead, such as quorate-quota-set.1
+    /// Write a page for every subcommand into this directory instead, such as quorate-quota-set.1
     #[arg(long, value_name = "DIR")]
     dir: Option<PathBuf>,
 }

@@ -37,7 +37,7 @@ pub(crate) fn look_into(message: &v1::Event, bytes: &[u8]) {
     let origin = |seen: Origin<'_>, actor: &str, consumer: &str, job: &str| {
         assert_eq!(
             seen,
-            Origin { actor: actor.as_bytes(), consumer: consumer.as_bytes(), job: job.as_bytes() }
+            Origin { actor: actor.as_bytes(), consumer: consumer.as_bytes(), job: job.as_bytes(), ..seen }
         );
     };
     let changed = |hold: HoldId, seen: Origin<'_>, told: u64, from: &Option<v1::HoldOrigin>| {

@@ -76,8 +76,8 @@ impl Provider {
             let pem = std::fs::read(path)
                 .map_err(|error| format!("read {section}.ca ({}): {error}", path.display()))?;
             let roots = reqwest::Certificate::from_pem_bundle(&pem).ok().filter(|roots| !roots.is_empty());
-            http =
-                http.tls_certs_merge(roots.ok_or_else(|| format!("{section}.ca is no certificate in PEM"))?);
+            http = http
+                .tls_certs_merge(roots.ok_or_else(|| format!("{section}.ca is not a certificate in PEM"))?);
         }
         if settings.jwks_uri.as_ref().unwrap_or(&settings.issuer).starts_with("http://") {
             http = http.no_proxy();
@@ -199,7 +199,7 @@ impl Provider {
             ));
         }
         if !is_secure_url(&discovery.jwks_uri) {
-            return Err("its jwks_uri is no https:// URL".to_owned());
+            return Err("its jwks_uri is not an https:// URL".to_owned());
         }
         Ok(discovery)
     }

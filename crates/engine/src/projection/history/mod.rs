@@ -239,7 +239,12 @@ impl Projection for History {
             self.quotas.note((touched.scope, touched.resource), revision, ());
         }
         match &event.happened {
-            Happened::Reserved(origin) => now.jobs.push(origin.job, revision),
+            Happened::Reserved(origin) => {
+                now.jobs.push(origin.job, revision);
+                if origin.name != origin.job {
+                    now.jobs.push(origin.name, revision);
+                }
+            }
             Happened::Spent(origin) => {
                 if let Some(hold) = actual_of(event.bytes)? {
                     now.holds.entry(hold).or_default().push(revision);

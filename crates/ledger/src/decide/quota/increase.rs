@@ -210,15 +210,18 @@ fn check_raises(
     }
     let period =
         quota.period_at(now).filter(|period| *target == IncreaseTarget::Limit && new.end() <= period.end);
-    let present = target.amount_in(&quota.policy, new.amount.clamped(0));
+    let lifts_soft_limit = *target == IncreaseTarget::Limit && cx.state.has(rules::SOFT_RAISES);
+    let soft = if lifts_soft_limit { quota.policy.enforced_soft_limit() } else { None };
+    let present = soft.or_else(|| target.amount_in(&quota.policy, new.amount.clamped(0)));
     let present = present.map(|amount| period.map_or(amount, |it| amount.plus(it.rolled_over)));
     let covers = |old: &Raise| {
         (new.amount, new.end()) <= (old.amount, old.end())
             && !(has_two && new.until.is_none() && old.until.is_some())
     };
     let problem = if let Some(present) = present.filter(|it| new.amount <= *it) {
+        let kind = if soft.is_some() { "soft " } else { "" };
         format!(
-            "{} is not above the {noun} of {present}; give the new {noun}, not the difference",
+            "{} is not above the {kind}{noun} of {present}; give the new {noun}, not the difference",
             new.amount
         )
     } else if let Some(old) = quota.raises_of(target).find(covers) {

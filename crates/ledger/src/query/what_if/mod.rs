@@ -93,7 +93,13 @@ impl Replay {
             _ if !self.has_begun && self.fork.now < time => time,
             // The plan's rules reach all their scopes before the first request.
             Some(due) if !self.has_begun && due <= time => time,
-            Some(due) if due.saturating_add(TICK_SLACK_MS) < time => due,
+            // Where the real ledger was overdue, as without a leader, it stood still, and so must the fork.
+            Some(due)
+                if due.saturating_add(TICK_SLACK_MS) < time
+                    && self.actual.next_deadline().is_none_or(|real| due < real) =>
+            {
+                due
+            }
             _ => return false,
         };
         self.fork.advance(at);

@@ -1,4 +1,4 @@
-//! The formulas of docs/reference/sharing.md over plain lists. It reads rows, and none of the ledger's sums or indexes.
+//! The formulas of docs/internals/scheduler.md over plain lists. It reads rows, and none of the ledger's sums or indexes.
 
 use std::cmp::Reverse;
 

@@ -89,7 +89,7 @@ impl Addresses {
             self.context.peers.disconnect(address);
         }
         if status.code() == Code::Unimplemented {
-            return "a gRPC server answers there, but it is no node's peer port, or the node's release is before 0.1.2"
+            return "a gRPC server answers there, but it is not a node's peer port, or the node's release is before 0.1.2"
                 .to_owned();
         }
         explain(status)

@@ -112,7 +112,7 @@ fn status(failure: &Failure, budget: Budget) -> Status {
 }
 
 fn bad_request(error: &Malformed, budget: Budget) -> ErrorDetails {
-    let problem = quorate_describe::with_readable_times(&error.field, &error.problem);
+    let problem = quorate_describe::problem_text(&error.field, &error.problem);
     ErrorDetails::with_bad_request_violation(&error.field, truncate(&problem, budget.characters))
 }
 

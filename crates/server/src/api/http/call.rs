@@ -107,7 +107,7 @@ pub(super) async fn answer(shared: Arc<Shared>, route: &'static Route, request: 
 fn timeout(headers: &HeaderMap) -> Result<Duration, Malformed> {
     let Some(value) = headers.get(TIMEOUT_HEADER) else { return Ok(DEFAULT_TIMEOUT) };
     let ms = duration::parse(value.to_str().unwrap_or("?"))
-        .map_err(|problem| Malformed::new(TIMEOUT_HEADER, problem))?;
+        .map_err(|problem| Malformed::new(TIMEOUT_HEADER, format!("is not valid: {problem}")))?;
     Ok(Duration::from_millis(ms).min(MAX_TIMEOUT))
 }
 
@@ -233,7 +233,7 @@ fn take_version(message: &mut DynamicMessage, headers: &HeaderMap) -> Result<(),
     // Version 0 would mean "must not exist".
     match unquoted(tag).unwrap_or(tag).parse() {
         Ok(version @ 1..) => Ok(set(message, "if_version", Value::U64(version), "If-Match")?),
-        _ => Err(Problem::stale(format!("If-Match: {tag} is no version; send the ETag of a GET"))),
+        _ => Err(Problem::stale(format!("If-Match: {tag} is not a version; send the ETag of a GET"))),
     }
 }
 

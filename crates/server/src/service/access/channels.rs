@@ -134,7 +134,7 @@ impl Service {
         match alert.channels.iter().find(|name| !self.channels.get(name).is_some_and(is_usable)) {
             Some(name) => Err(Malformed::new(
                 "alert.channels",
-                format!("has {name:?}, which is no channel that the caller may use at this scope"),
+                format!("has {name:?}, which is not a channel that the caller may use at this scope"),
             )),
             None => Ok(()),
         }

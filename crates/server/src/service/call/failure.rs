@@ -147,7 +147,7 @@ impl Failure {
                 (blocking.booked_at_ms, blocking.booking_ids) = holders.booked.clone();
             }
         }
-        reword_times(&mut message);
+        reword(&mut message);
         Some(message)
     }
 
@@ -196,14 +196,14 @@ impl Failure {
     }
 }
 
-/// Events keep the milliseconds, since they must verify.
-fn reword_times(rejection: &mut v1::Rejection) {
+/// Events keep their wording, since they must verify.
+fn reword(rejection: &mut v1::Rejection) {
     match &mut rejection.reason {
         Some(v1::rejection::Reason::Malformed(it)) => {
-            it.problem = describe::with_readable_times(&it.field, &it.problem);
+            it.problem = describe::problem_text(&it.field, &it.problem);
         }
         Some(v1::rejection::Reason::PartFailed(part)) => {
-            part.rejection.iter_mut().for_each(|it| reword_times(it));
+            part.rejection.iter_mut().for_each(|it| reword(it));
         }
         _ => {}
     }

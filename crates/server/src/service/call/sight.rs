@@ -122,7 +122,7 @@ impl Sight {
             Rejection::LimitConflict { quota, other, problem }
                 if !(self.sees_quota(quota) && self.sees_quota(other)) =>
             {
-                "it does not fit a limit above the caller's subtree".clone_into(problem);
+                "does not fit a limit above the caller's subtree".clone_into(problem);
                 if !self.knows(other.scope.as_str()) {
                     *other = quota.clone();
                 }
@@ -131,7 +131,7 @@ impl Sight {
                 if &**reason == reason::GUARANTEE_CONFLICT =>
             {
                 for violation in violations.iter_mut().filter(|text| !self.sees(scope_of_conflict(text))) {
-                    "it does not fit the guarantees above the caller's subtree".clone_into(violation);
+                    "the change does not fit the guarantees above the caller's subtree".clone_into(violation);
                 }
             }
             Rejection::Unbookable { conflicts, earliest } => {

@@ -158,7 +158,7 @@ impl Service {
     ) -> Result<v1::ListQuotasResponse, Failure> {
         let size = page::size(request.page_size)?;
         let status = v1::QuotaStatus::try_from(request.status)
-            .map_err(|_| Malformed::new("status", format!("is {}, which is no status", request.status)))?;
+            .map_err(|_| Malformed::new("status", format!("is {}, which is not a status", request.status)))?;
         let (state, now) = self.view_and_time(caller, request.read).await?;
         let (path, resource) = quota_token(&request.page_token)?.unzip();
         // What is left of the scope in which the page before ended, and then those after it.
@@ -230,7 +230,15 @@ impl Service {
             return Err(Failure::not_found(rejection, state.revision()));
         }
         let waiters = state.waiters_from(from).take_while(|_| request.include_waiters);
+        let has_name = |listed: &Listed<'_>| {
+            let name = match listed {
+                Listed::Hold(hold) => state.hold_name(hold.id).map(|name| &*name.text),
+                Listed::Waiter(waiter) => waiter.terms.name.as_deref(),
+            };
+            name == Some(request.name.as_str())
+        };
         let shown = |listed: &Listed<'_>| match listed {
+            _ if !request.name.is_empty() && !has_name(listed) => None,
             Listed::Hold(hold) => filter
                 .passes(state.lines_of(hold).map(|(_, path)| path), hold.tags())
                 .then(|| view::live_hold(&state, hold)),

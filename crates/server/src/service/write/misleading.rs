@@ -4,7 +4,7 @@
 use quorate_codec::command::Message;
 use quorate_ledger::Malformed;
 
-const LITERAL: &str = "has a *, which is no wildcard here and would match only that very text";
+const LITERAL: &str = "has a *, which is not a wildcard here and would match only that very text";
 
 pub(super) fn check(message: &Message) -> Result<(), Malformed> {
     match message {

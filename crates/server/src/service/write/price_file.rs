@@ -50,7 +50,7 @@ fn parse(
         quorate_codec::command::path("scope", &request.scope)?;
     }
     let renamed: Result<_, _> = request.columns.iter().map(|text| renaming(text)).collect();
-    let renamed = renamed.map_err(|problem| Malformed::new("columns", problem))?;
+    let renamed = renamed.map_err(|problem| Malformed::new("columns", format!("is not valid: {problem}")))?;
     let reader = PriceReader {
         name: if request.file_name.is_empty() { "file" } else { &request.file_name },
         scope: &request.scope,
@@ -59,11 +59,13 @@ fn parse(
         show_skipped: request.show_skipped,
         resources,
     };
-    let text = text_file::read(&request.content[..], FILE_MIB)
-        .map_err(|error| Malformed::new("content", format!("{} cannot be read: {error}", reader.name)))?;
+    let text = text_file::read(&request.content[..], FILE_MIB).map_err(|error| {
+        Malformed::new("content", format!("cannot be imported: {}: {error}", reader.name))
+    })?;
     let mut notes = Vec::new();
-    let prices =
-        reader.read(&text, |note| notes.push(note)).map_err(|problem| Malformed::new("content", problem))?;
+    let prices = reader
+        .read(&text, |note| notes.push(note))
+        .map_err(|problem| Malformed::new("content", format!("cannot be imported: {problem}")))?;
     // A file may repeat a price, and a plan may not. Applying the plan refuses a contradiction.
     let mut seen = BTreeSet::new();
     let distinct = prices.into_iter().filter(|(_, price)| seen.insert(price.encode_to_vec()));

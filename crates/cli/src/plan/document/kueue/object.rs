@@ -106,7 +106,10 @@ impl Object {
             // Other unknown fields get a note: a newer Kueue may add them by default.
             let meant = resembled(&key.name, &misplaced).map(|_| parents[0]);
             if let Some(meant) = meant.or_else(|| resembled(&key.name, &read)) {
-                return Err(key.at.problem(format!("is no field; did you mean {meant}?")).under(&key.name));
+                return Err(key
+                    .at
+                    .problem(format!("is an unknown field; did you mean {meant}?"))
+                    .under(&key.name));
             }
         }
         for key in parents.into_iter().filter(|key| spec.get(key).is_some_and(|it| it.text() != Some(""))) {
@@ -182,7 +185,7 @@ impl Object {
         };
         match self.quotas.insert(Flavored { resource, flavor: flavor.to_owned() }, quota) {
             Some(_) => {
-                Err(node.at.problem(format!("{} of {} is said twice", excerpt(written), excerpt(flavor))))
+                Err(node.at.problem(format!("{} of {} is given twice", excerpt(written), excerpt(flavor))))
             }
             None => Ok(written),
         }
@@ -198,7 +201,7 @@ fn name(node: &Node) -> Result<String, Problem> {
     let text = text_of(node)?;
     if text.len() > 253 || !kubernetes::is_dns_name(text) {
         let rule = "up to 253 lowercase letters, digits, '-' and '.'";
-        return Err(node.at.problem(format!("\"{}\" is no Kubernetes name: use {rule}", excerpt(text))));
+        return Err(node.at.problem(format!("\"{}\" is not a Kubernetes name: use {rule}", excerpt(text))));
     }
     Ok(text.to_owned())
 }

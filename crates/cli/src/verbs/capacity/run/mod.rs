@@ -64,7 +64,7 @@ pub struct RunArgs {
     lines: Vec<v1::HoldAmount>,
     #[command(flatten)]
     terms: JobArgs,
-    /// Wait this long for room, in the queue [default: fail at once]
+    /// Wait this long in the queue [default: fail at once]
     #[arg(long, value_name = "DURATION", value_parser = span)]
     wait: Option<u64>,
     /// A higher one is granted earlier, and preempted later
@@ -82,7 +82,7 @@ pub struct RunArgs {
     /// Draw on this booking; with --wait, wait for its window
     #[arg(long, value_name = "ID", value_parser = clap::value_parser!(u64).range(1..))]
     booking: Option<u64>,
-    /// How long the hold outlives its last renewal; at least 1s. Without it, a firm hold with --for is renewed for 8m, or
+    /// How long the hold outlives its last renewal; at least 1s. Without it, a non-preemptible hold with --for is renewed for 8m, or
     /// for the quotas' --max-ttl if less [default: 1m]
     #[arg(long, value_name = "DURATION", value_parser = span)]
     ttl: Option<u64>,

@@ -10,7 +10,7 @@ use crate::render::output::{one_line, or_dash, table};
 
 #[derive(Debug, Subcommand)]
 pub(super) enum Verb {
-    /// List or release the holds and waiters of a deleted or rebuilt cluster
+    /// List or release the holds and queued requests of a deleted or rebuilt cluster
     #[command(after_help = "Exit code 5: there are some, and --apply was not given.")]
     Cleanup {
         /// The name that its replicas had

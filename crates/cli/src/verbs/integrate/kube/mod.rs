@@ -70,7 +70,7 @@ struct ServeArgs {
     /// Whether to admit (open) or refuse (closed) while the ledger does not answer
     #[arg(long, value_name = "MODE", value_parser = ["open", "closed"], default_value = "closed")]
     fail: String,
-    /// How long room is held for an admitted object that has not appeared yet
+    /// How long capacity is held for an admitted object that has not appeared yet
     #[arg(long, value_name = "DURATION", value_parser = admission_ttl, default_value = "1m")]
     admission_ttl: u64,
     /// How often to compare all holds with all objects

@@ -147,7 +147,7 @@ async fn whole_invoice(
     let sum = |figure: fn(&v1::CostLine) -> &str| {
         let sum: Option<Sum> = whole.lines.iter().map(|line| Sum::parse(figure(line))).sum();
         sum.map(|sum| sum.to_string())
-            .ok_or_else(|| io::Error::other("the node sent a cost that is no number"))
+            .ok_or_else(|| io::Error::other("the node sent a cost that is not a number"))
     };
     let (total, credits_paid) = (sum(|line| &line.cost)?, sum(|line| &line.credits_paid)?);
     let reported_cost =

@@ -19,7 +19,7 @@ use crate::render::output::{Output, json_value, one_line};
 
 #[derive(Debug, Args)]
 pub struct RecommendArgs {
-    /// Where to begin [default: everything]
+    /// The subtree to cover [default: everything]
     #[arg(value_parser = values::wanted)]
     scope: Option<String>,
     /// Print only the plan of this recommendation, for `quorate apply`
@@ -42,7 +42,7 @@ pub struct TierArgs {
 
 #[derive(Debug, Args)]
 struct Evidence {
-    /// Judge by the usage from this time, or so long ago [default: 30d]
+    /// Judge by the usage from this time, or this long ago [default: 30d]
     #[arg(long, visible_alias = "since", value_name = "TIME")]
     from: Option<Bound>,
     #[command(flatten)]

@@ -8,12 +8,13 @@ use quorate_config::auth::{recovery, token};
 use quorate_describe::utc;
 use serde_json::json;
 
+use super::new_token::{NewToken, TokenFile};
 use crate::args::times::{Moment, span};
 use crate::call::context::{Context, now_ms};
 use crate::call::failure::Failure;
 use crate::call::pages::Extent;
-use crate::call::preview::{Preview, Told, show_change};
-use crate::render::output::{Output, notes, table};
+use crate::call::preview::{Preview, show_change};
+use crate::render::output::{Output, table};
 
 #[derive(Debug, Args)]
 pub struct InitArgs {
@@ -23,6 +24,8 @@ pub struct InitArgs {
     /// Let clients without a token go on as administrators, until: quorate auth revoke anonymous admin /
     #[arg(long)]
     keep_open: bool,
+    #[command(flatten)]
+    file: TokenFile,
     #[command(flatten)]
     pub(super) preview: Preview,
 }
@@ -35,7 +38,7 @@ pub struct KeyArgs {
 
 #[derive(Debug, Subcommand)]
 pub(super) enum KeyCommand {
-    /// Create a key with a first grant, and print its token, once
+    /// Create a key with a first grant, and print or save its token, once
     Create {
         /// The principal; the keys of a tenant's administrator are named NAME@SCOPE
         name: String,
@@ -48,6 +51,8 @@ pub(super) enum KeyCommand {
         /// After how long, like 90d, or when, like 2027-01-31 [default: never]
         #[arg(long, value_name = "WHEN", value_parser = expiry)]
         expires: Option<Moment>,
+        #[command(flatten)]
+        file: TokenFile,
         #[command(flatten)]
         preview: Preview,
     },
@@ -63,9 +68,11 @@ pub(super) enum KeyCommand {
         /// After how long, like 90d, or when, like 2027-01-31 [default: as before]
         #[arg(long, value_name = "WHEN", value_parser = expiry)]
         expires: Option<Moment>,
-        /// Keep the old token working for so long, like 1h; either token settles the holds of both
+        /// Keep the old token working for this long, like 1h; either token settles the holds of both
         #[arg(long, value_name = "DURATION", value_parser = span)]
         overlap: Option<u64>,
+        #[command(flatten)]
+        file: TokenFile,
         #[command(flatten)]
         preview: Preview,
     },
@@ -95,66 +102,18 @@ fn expiry(text: &str) -> Result<Moment, String> {
         .map_err(|_| "write a duration like 90d, or a time like 2027-01-31".to_owned())
 }
 
-/// A token, before its hash is sent.
-struct NewToken(String);
-
-impl NewToken {
-    fn new(context: &Context<'_>) -> Result<Self, Failure> {
-        match context.is_id_settled || context.key.is_some() {
-            true => Err(Failure::Usage(
-                "each run makes a new token, so it cannot be repeated under --key or --request-id".to_owned(),
-            )),
-            false => Ok(Self(token::generate())),
-        }
-    }
-
-    fn hash(&self) -> String {
-        token::hash_text(&self.0)
-    }
-
-    fn show(
-        self,
-        context: &mut Context<'_>,
-        preview: Preview,
-        done: &str,
-        response: Result<v1::ApiKeyResponse, ClientError>,
-    ) -> Result<(), Failure> {
-        let mut response = match response {
-            // It may have taken effect, and then this is the only copy.
-            Err(ClientError::Unknown { last, .. }) => {
-                return Err(Failure::UnknownToken { token: self.0, last });
-            }
-            response => response?,
-        };
-        if !preview.is_wanted() {
-            response.token = self.0;
-        }
-        Ok(context.output.show(&response, |response| {
-            let (done, told) = (format!("{done} {}", response.name), Told::from(response));
-            if response.token.is_empty() {
-                return preview.sentence(&done, &told);
-            }
-            // Scripts take the token from the last line.
-            let sentence = preview.sentence(&done, &Told { notes: &[], ..told });
-            format!(
-                "{sentence}; its token is shown only now{}\ntoken: {}",
-                notes(&response.notes),
-                response.token
-            )
-        })?)
-    }
-}
-
 impl InitArgs {
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
-        let (Self { name, keep_open, preview }, token) = (self, NewToken::new(context)?);
+        let Self { name, keep_open, file, preview } = self;
+        let token = NewToken::new(context, file.unused()?)?;
         let (token_hash, validate_only) = (token.hash(), preview.is_wanted());
         let message =
             v1::InitAuthRequest { name, token_hash, keep_open, validate_only, ..Default::default() };
         let mut response = context.send(message.clone(), Client::init_auth).await;
         // A retry without a token is refused once the first try has taken effect.
         if matches!(response, Err(ClientError::Unknown { .. })) {
-            let identity = context.client.with_token(&token.0)?.get_identity(v1::GetIdentityRequest {}).await;
+            let identity =
+                context.client.with_token(token.text())?.get_identity(v1::GetIdentityRequest {}).await;
             if identity.is_ok_and(|identity| identity.principal == message.name) {
                 response =
                     Ok(v1::ApiKeyResponse { name: message.name, replayed: true, ..Default::default() });
@@ -176,8 +135,8 @@ impl KeyCommand {
 
     pub(super) async fn run(self, context: &mut Context<'_>) -> Result<(), Failure> {
         match self {
-            Self::Create { name, role, scope, expires, preview } => {
-                let token = NewToken::new(context)?;
+            Self::Create { name, role, scope, expires, file, preview } => {
+                let token = NewToken::new(context, file.unused()?)?;
                 let (token_hash, validate_only, expires_at_ms) =
                     (token.hash(), preview.is_wanted(), context.log_time_of(expires).await?);
                 let message = v1::CreateApiKeyRequest {
@@ -192,8 +151,8 @@ impl KeyCommand {
                 let response = context.send(message, Client::create_api_key).await;
                 token.show(context, preview, "created: API key", response)
             }
-            Self::Rotate { name, expires, overlap, preview } => {
-                let token = NewToken::new(context)?;
+            Self::Rotate { name, expires, overlap, file, preview } => {
+                let token = NewToken::new(context, file)?;
                 let (token_hash, validate_only, expires_at_ms) =
                     (token.hash(), preview.is_wanted(), context.log_time_of(expires).await?);
                 let message = v1::RotateApiKeyRequest {
@@ -264,7 +223,7 @@ impl RecoverArgs {
     pub(crate) fn run(&self, output: &mut Output) -> Result<(), Failure> {
         if !self.data_dir.join("FORMAT").is_file() {
             return Err(Failure::Usage(format!(
-                "{} is no data directory; give the data_dir of a node",
+                "{} is not a data directory; give the data_dir of a node",
                 self.data_dir.display()
             )));
         }

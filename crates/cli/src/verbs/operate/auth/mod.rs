@@ -9,6 +9,7 @@
 mod grants;
 mod identity;
 mod keys;
+mod new_token;
 
 use clap::Subcommand;
 
@@ -17,7 +18,7 @@ use crate::call::failure::Failure;
 
 #[derive(Debug, Subcommand)]
 pub enum AuthCommand {
-    /// Turn authentication on, for good, and print the first administrator's token
+    /// Turn authentication on permanently, and print the first administrator's token
     Init(keys::InitArgs),
     /// Create, list, rotate and revoke API keys
     Key(keys::KeyArgs),

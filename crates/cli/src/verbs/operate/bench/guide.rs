@@ -19,7 +19,7 @@ pub(super) struct GuideArgs {
     /// Start the nodes without TLS and authentication; needs --spawn
     #[arg(long)]
     open: bool,
-    /// Start the nodes from this backup of an open cluster; needs --spawn
+    /// Start the nodes from this backup of an unsecured cluster; needs --spawn
     #[arg(long, value_name = "FILE")]
     restore: Option<PathBuf>,
 }
@@ -74,7 +74,7 @@ pub(super) struct PoolArgs {
 enum Load {
     /// Three teams share 64 GPUs; single jobs queue, and those of a batch may be denied
     Guide,
-    /// Renewals and releases of 480 jobs beside 0 to 10,000 waiters, or up to --count; each for --duration
+    /// Renewals and releases of 480 jobs with 0 to 10,000 queued requests, or up to --count; each for --duration
     Backlog,
     /// The 15,000 jobs of Kueue's scalability test in real time, or the first --count
     Kueue,

@@ -17,7 +17,7 @@ pub(super) struct LifecycleArgs {
     /// Commands in a batch
     #[arg(long, default_value_t = 1_000, value_parser = clap::value_parser!(u16).range(1..=8_192))]
     size: u16,
-    /// Use a stream per client instead of batches, with so many commands under way
+    /// Use a stream per client instead of batches, with this many commands under way
     #[arg(long, conflicts_with = "size", value_parser = clap::value_parser!(u16).range(1..=4_096))]
     window: Option<u16>,
     /// Holds that are made first; as many stay live throughout
@@ -29,7 +29,7 @@ pub(super) struct LifecycleArgs {
     /// Start the nodes with TLS on all ports, and call them with an API key; needs --spawn
     #[arg(long)]
     secure: bool,
-    /// Linearizable reads per second, first idle and then beside the load [default: 200; with --count: 0]
+    /// Linearizable reads per second, first idle and then under load [default: 200; with --count: 0]
     #[arg(long, value_name = "RATE", value_parser = clap::value_parser!(u32).range(0..=100_000))]
     reads: Option<u32>,
     /// Afterwards measure the memory of a live hold, on two more nodes; needs --spawn

@@ -86,7 +86,7 @@ enum Mode {
         #[arg(long, default_value_t = 16, value_parser = clap::value_parser!(u16).range(1..=4_096))]
         window: u16,
     },
-    /// Reserve, commit and release on batches or streams, among many live holds and beside reads
+    /// Reserve, commit and release on batches or streams, among many live holds and with reads
     Lifecycle(lifecycle::LifecycleArgs),
     /// Spends of a daily budget from leases, a limiter per client; these are no replicated commands
     Lease,
@@ -135,7 +135,7 @@ enum Mode {
 /// What all modes are told.
 #[derive(Debug, Args)]
 struct Common {
-    /// Start so many nodes on this machine and measure those, instead of --endpoints
+    /// Start this many nodes on this machine and measure those, instead of --endpoints
     #[arg(long, global = true, value_name = "NODES", value_parser = clap::value_parser!(u64).range(1..=9))]
     spawn: Option<u64>,
     /// Where started nodes keep their data, in a new directory [default: that for temporary files]
@@ -197,7 +197,7 @@ struct Common {
     /// How long to measure
     #[arg(long, global = true, value_name = "DURATION", value_parser = timeout, default_value = "10s")]
     duration: Duration,
-    /// End after so many calls, at the latest after --duration
+    /// End after this many calls, at the latest after --duration
     #[arg(long, global = true, value_name = "CALLS", value_parser = clap::value_parser!(u64).range(1..))]
     count: Option<u64>,
     /// Calls per second, all clients together [default: as many as are answered]

@@ -108,7 +108,7 @@ impl<'a> Course<'a> {
         };
         if id != backup.lineage && last <= start && tip.lineage.inherits.get(&backup.lineage) < Some(&start) {
             return Err(BackupError::Refused(format!(
-                "the backup is no part of lineage {id}; restore the archive itself"
+                "the backup is not part of lineage {id}; restore the archive itself"
             )));
         }
         if last < needed {

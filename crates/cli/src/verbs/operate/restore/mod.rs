@@ -54,7 +54,7 @@ pub struct RestoreArgs {
     to_time: Option<Bound>,
     #[command(flatten)]
     lineage: LineageArg,
-    /// The verifier key of a node whose signature is believed; may be given more than once
+    /// The verifier key of a node whose signature you trust; may be given more than once
     #[arg(long, value_name = "KEY")]
     key: Vec<NoteVerifier>,
     #[command(flatten)]

@@ -3,6 +3,7 @@
 use prost_reflect::{
     DynamicMessage, EnumDescriptor, EnumValueDescriptor, FieldDescriptor, Kind, MessageDescriptor,
 };
+use quorate_base::text_file::closest;
 
 use super::Shape;
 
@@ -18,6 +19,9 @@ const ALIASES: [(&str, &str); 9] = [
     ("kind", "level"),
     ("job_id", "job"),
 ];
+
+/// A longer list of names helps nobody in a message.
+const MAX_LISTED: usize = 12;
 
 /// A field, as input has named it.
 pub(in crate::api::http) struct Named {
@@ -53,16 +57,13 @@ pub(in crate::api::http) fn find(message: &MessageDescriptor, name: &str) -> Opt
 /// The problem of a name that is none of these.
 pub(in crate::api::http) fn unknown(name: &str, what: &str, known: Vec<FieldDescriptor>) -> String {
     let names: Vec<_> = known.iter().map(spelled).collect();
-    // Bounded: the distance takes time in proportion to the length.
-    let near = names
-        .iter()
-        .filter(|_| name.len() <= 64)
-        .map(|known| (strsim::damerau_levenshtein(name, known), known));
-    match near.min().filter(|(distance, _)| *distance <= 2) {
-        Some((_, meant)) => format!("is no {what} here; did you mean {meant}?"),
-        None if names.is_empty() => format!("is no {what} here; there are none"),
-        None => format!("is no {what} here; there are {}", names.join(", ")),
-    }
+    let hint = match (closest(name, names.iter().copied()), names.len()) {
+        (Some(meant), _) => format!("did you mean {meant}?"),
+        (None, 0) => format!("this request takes no {what}s"),
+        (None, ..=MAX_LISTED) => format!("use one of {}", names.join(", ")),
+        (None, _) => format!("/swagger-ui lists the {what}s"),
+    };
+    format!("is an unknown {what}; {hint}")
 }
 
 /// Refuses a second value for a field, or for its oneof.

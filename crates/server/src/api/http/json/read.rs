@@ -53,8 +53,8 @@ pub(in crate::api::http) fn version(
     if body.is_empty() {
         return Ok(None);
     }
-    let Versioned { version } =
-        serde_json::from_slice(body).map_err(|error| Malformed::new("body", error))?;
+    let Versioned { version } = serde_json::from_slice(body)
+        .map_err(|error| Malformed::new("body", format!("is not valid: {error}")))?;
     let version = version.map(|json| single(&named, json, &mut 0)).transpose();
     // No resource has version 0, which typed clients send for a field that they have not set.
     Ok(version.map_err(|error| within("version", error))?.filter(|version| *version != Value::U64(0)))

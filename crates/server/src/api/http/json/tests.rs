@@ -34,7 +34,7 @@ fn a_number_is_read_exactly_and_other_words_are_accepted() {
 #[test]
 fn an_error_names_its_field_and_what_to_give() {
     let cases = [
-        (r#"{"lines": [{}, {"amuont": 1}]}"#, "lines[1].amuont: is no field here; did you mean amount?"),
+        (r#"{"lines": [{}, {"amuont": 1}]}"#, "lines[1].amuont: is an unknown field; did you mean amount?"),
         (r#"{"lines": {}}"#, "lines: is {}; give an array"),
         (r#"{"lines": [{"amount": true}]}"#, "lines[0].amount: is true; give a string or a number"),
         (r#"{"job": "a", "job_id": "b"}"#, "job: is given twice"),
@@ -67,7 +67,7 @@ fn parameters_reach_nested_fields_lists_and_maps() {
     let error = |query| read::<v1::ListHoldsRequest>("", query).unwrap_err();
     assert_eq!(error("at_least=1&max_lag=1s"), "max_lag: is given together with at_least; give one of them");
     assert_eq!(error("job=a&job=b"), "job: is given twice");
-    assert_eq!(error("scpoe=a"), "scpoe: is no parameter here; did you mean scope?");
+    assert_eq!(error("scpoe=a"), "scpoe: is an unknown parameter; did you mean scope?");
 }
 
 #[test]

@@ -50,7 +50,8 @@ pub(super) async fn serve(mut call: Call) -> Answer {
         return Ok((headers, Body::from_stream(frames)).into_response());
     }
     let upgrade = WebSocketUpgrade::from_request_parts(&mut call.head, &()).await;
-    let upgrade = upgrade.map_err(|rejection| Malformed::new("Upgrade", rejection.body_text()))?;
+    let upgrade = upgrade
+        .map_err(|rejection| Malformed::new("Upgrade", format!("is not valid: {}", rejection.body_text())))?;
     let upgrade = upgrade
         .protocols([super::sign_in::SUBPROTOCOL])
         .read_buffer_size(MAX_INCOMING_BYTES)

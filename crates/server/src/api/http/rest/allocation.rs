@@ -13,7 +13,7 @@ use crate::api::http::json::write;
 use crate::service::{Lines, truncate};
 
 fn hold_id(id: &str) -> Result<u64, Problem> {
-    let detail = || format!("{:?} is no id of an allocation", truncate(id, 100));
+    let detail = || format!("{:?} is not an id of an allocation", truncate(id, 100));
     let found = id.parse().ok().filter(|id| *id > 0);
     found.ok_or_else(|| Problem::new(StatusCode::NOT_FOUND, reason::UNKNOWN_HOLD, detail()))
 }

@@ -127,8 +127,10 @@ pub(super) async fn create(call: Call) -> Answer {
     normalize_names(&mut request);
     let name = format!("{}:{}", request.scope, request.resource);
     let exists = |problem: Problem| match problem.reason() {
-        reason::VERSION_MISMATCH => problem
-            .reworded(reason::QUOTA_EXISTS, format!("exists already: {name}; change it with PUT or PATCH")),
+        reason::VERSION_MISMATCH => problem.reworded(
+            reason::QUOTA_EXISTS,
+            format!("the quota {name} already exists; change it with PUT or PATCH"),
+        ),
         _ => problem,
     };
     let quotas =

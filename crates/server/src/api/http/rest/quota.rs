@@ -16,7 +16,8 @@ use crate::service::{Failure, Service, percent, truncate};
 /// What an id stands for.
 pub(super) fn name_of(id: &str) -> Result<v1::QuotaName, Problem> {
     let unknown = || {
-        let detail = format!("{:?} is no id of a quota; GET /api/v1/quotas lists them", truncate(id, 100));
+        let detail =
+            format!("{:?} is not an id of a quota; GET /api/v1/quotas lists them", truncate(id, 100));
         Problem::new(StatusCode::NOT_FOUND, reason::UNKNOWN_QUOTA, detail)
     };
     quota_id::parse(id).map(|(scope, resource)| v1::QuotaName { scope, resource }).ok_or_else(unknown)
@@ -26,7 +27,7 @@ pub(super) fn name_of(id: &str) -> Result<v1::QuotaName, Problem> {
 pub(super) fn missing(failure: Failure, name: &v1::QuotaName) -> Problem {
     match Problem::from(failure) {
         problem if problem.reason() == reason::UNKNOWN_QUOTA => {
-            let detail = format!("not found: {} has no quota of its own on {}", name.scope, name.resource);
+            let detail = format!("{} has no quota of its own on {}", name.scope, name.resource);
             problem.reworded(reason::UNKNOWN_QUOTA, detail)
         }
         problem => problem,

@@ -28,7 +28,7 @@ pub(super) async fn ensure<T>(
         let Some(scope) = found.scope.filter(|scope| !kind.is_empty() && scope.kind != kind) else {
             return Ok(());
         };
-        let detail = format!("the scope {path} exists already, of the kind {} and not {kind}", scope.kind);
+        let detail = format!("scope {path} already exists, and its kind is {}, not {kind}", scope.kind);
         Err(Problem::new(StatusCode::CONFLICT, reason::SCOPE_EXISTS, detail))
     };
     match check_kind().await {

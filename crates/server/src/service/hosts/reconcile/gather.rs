@@ -90,9 +90,7 @@ impl Table<'_> {
             );
         }
         if self.entries.contains_key(key) {
-            return Err(
-                Malformed::new("key", format!("names {key:?} a second time (KEY#rN counts as KEY)")).into()
-            );
+            return Err(Malformed::new("key", format!("names {key:?} twice (KEY#rN counts as KEY)")).into());
         }
         let entry = match self.entry_of(service, key, item) {
             Err(failure) if self.request.skip_invalid => {

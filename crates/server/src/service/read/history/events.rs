@@ -219,7 +219,7 @@ fn wanted(request: v1::WatchRequest) -> Result<Wanted, Failure> {
         Some(Message::Now(true)) => Start::Now,
         Some(Message::Snapshot(true)) => Start::Snapshot,
         Some(Message::Now(false) | Message::Snapshot(false)) | None => {
-            let problem = "says not where to begin: give from_revision, now or snapshot";
+            let problem = "is missing: give from_revision, now or snapshot";
             return Err(malformed("start", problem.to_owned()));
         }
     };

@@ -83,9 +83,12 @@ pub(in crate::service) fn usage(
             let is_shown =
                 |account: &&Account| Some(account.resource) > *last && is_wanted(account, resource);
             let accounts = scope.accounts().iter().filter(is_shown);
-            let usages: Vec<_> = accounts
+            let mut usages: Vec<_> = accounts
                 .map(|account| row(state, sight, scope, account, depth(&scope.path) - top, now))
                 .collect();
+            if within.as_ref() == Some(&scope.path) {
+                usages.extend(resource.and_then(|resource| unused_row(state, sight, scope, resource, now)));
+            }
             (!usages.is_empty()).then_some(v1::GetUsageResponse { usages, ..Default::default() })
         },
         |(scope, _)| format!("{}{}", scope.path, if scope.path.as_str().contains(':') { ":" } else { "" }),
@@ -139,6 +142,31 @@ fn row(
         hidden_limit: headroom.hidden_limit,
         utilisation: utilisation(&standing).map(number::write),
     }
+}
+
+/// The row of a scope that has never used a resource, and may use it under a quota above.
+fn unused_row(
+    state: &State,
+    sight: &Sight,
+    scope: &Scope,
+    resource: ResourceId,
+    now: LogTime,
+) -> Option<v1::Usage> {
+    if scope.account(resource).is_some()
+        || state.path_up(scope.id).all(|above| above.quota(resource).is_none())
+    {
+        return None;
+    }
+    let headroom = Headroom::of(state, scope, resource, now, |path| sight.sees(path));
+    Some(v1::Usage {
+        scope: scope.path.to_string(),
+        resource: state.resource(resource).name.to_string(),
+        used: "0".to_owned(),
+        held: "0".to_owned(),
+        obtainable: headroom.text(),
+        hidden_limit: headroom.hidden_limit,
+        ..Default::default()
+    })
 }
 
 /// How much of its limit is taken; `None` without a limit or when it is 0.

@@ -85,12 +85,12 @@ impl Service {
             return Ok(response.encode_to_vec().into());
         }
         if batch.validate_only {
-            let problem = "is for atomic batches; of this one each command would find another state";
+            let problem = "applies only to atomic batches";
             return Err(Failure::from(Malformed::new("validate_only", problem)));
         }
         for (field, text) in [("request_id", &batch.request_id), ("key", &batch.key)] {
             if !text.is_empty() {
-                let problem = "is for atomic batches; of this one each command has its own";
+                let problem = "applies only to atomic batches; in other batches each command has its own";
                 return Err(Failure::from(Malformed::new(field, problem)));
             }
         }

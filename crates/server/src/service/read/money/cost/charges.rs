@@ -144,7 +144,7 @@ impl Service {
             let within = (!scope.is_empty()).then(|| command::path("scope", &scope)).transpose()?;
             (Of::Job(job), within)
         } else {
-            return Err(Malformed::new("resource", "does not go with a job").into());
+            return Err(Malformed::new("resource", "cannot be combined with a job").into());
         };
         let of = Some(of);
         let history =

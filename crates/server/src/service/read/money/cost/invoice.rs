@@ -30,7 +30,7 @@ fn parse_token(token: &str) -> Option<Key<String>> {
 pub(super) fn columns(request: &v1::GetCostReportRequest) -> Result<Vec<Column>, Malformed> {
     let refusal = |problem: &str| Malformed::new("group_by", problem);
     if !request.by.is_empty() {
-        return Err(refusal("is given beside by: keep one"));
+        return Err(refusal("is given together with by: keep one"));
     }
     if !(1..=MAX_COLUMNS).contains(&request.group_by.len()) {
         return Err(refusal(&format!("must have 1 to {MAX_COLUMNS} groups")));
