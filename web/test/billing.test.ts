@@ -155,7 +155,7 @@ scenario(
       await admin.change("Void", { Amount: "2" }, "discount goodwill by $2.00");
       await sees(card(page, "Total"), "Amount due$20.00");
       await sees(card(page, "Discounts"), /goodwill.*\$12\.00\s*\$2\.00/);
-      await admin.change("Void", {}, "Credit voided", "discount goodwill");
+      await admin.change("Void", {}, "$10.00 of the $12.00 issued would be voided");
       await sees(card(page, "Total"), "Amount due$30.00");
       await gone(button(page, "Void"));
     }),
@@ -206,7 +206,7 @@ scenario("a prepaid account shows its balance, its debt and its use since the to
   await sees(card(page, "Fullest quotas"), "$20.00 left");
   await page.goto(quotaPage("llm", "cost_usd"));
   await sees(stat("Credit balance"), "$20.00");
-  assert.equal(await meter(page, "Utilisation", "20%").locator(".used").getAttribute("style"), "width: 20%;");
+  assert.equal(await meter(page, "Utilization", "20%").locator(".used").getAttribute("style"), "width: 20%;");
   await button(page, "Edit policy").click();
   await field(page, "Limit").fill("25");
   await meter(page, "Before", "20%").waitFor();
@@ -214,7 +214,7 @@ scenario("a prepaid account shows its balance, its debt and its use since the to
 
   const cost = (amount: string) => [{ scope: "llm", resource: "cost_usd", amount }];
   const { hold_id } = await node.call<{ hold_id: number }>("POST", "/holds", { lines: cost("5"), ttl_ms: 3_600_000 });
-  await meter(page, "Utilisation", "40%").waitFor();
+  await meter(page, "Utilization", "40%").waitFor();
   await node.call("POST", `/holds/${hold_id}/commit`, { lines: cost("23"), actual: true });
   await sees(stat("Debt"), "$3.00");
   await page.goto("/#/balances");

@@ -30,7 +30,7 @@ scenario("a limit is previewed before it is changed", { expected: /status of 4(0
 
   await field(page, "Reason").fill("Größere Läufe — Q3");
   await button(page, "Apply").click();
-  await meter(page, "Utilisation", "50%").waitFor();
+  await meter(page, "Utilization", "50%").waitFor();
   await sees(card(page, "History").getByRole("row").nth(1), "limit 20 → 32", "Größere Läufe — Q3", "dashboard");
 
   await button(page, "Edit policy").click();
@@ -158,7 +158,7 @@ scenario("notes are shown in the preview, or afterwards if they are new", {}, as
   await acme(node);
   await allocate(node, "acme", "97", "fills-the-parent");
   await page.goto(quotaPage("acme/ml"));
-  await sees(page.getByRole("main"), /Available\s*20\s*vCPU\s*Obtainable\s*3/);
+  await sees(page.getByRole("main"), /Available here\s*20\s*vCPU\s*Available overall\s*3/);
   await button(page, "Edit policy").click();
   await field(page, "Limit").fill("60");
   await sees(card(page, "Preview"), /Limit\s*20\s*60/);
@@ -216,11 +216,11 @@ scenario("errors name fields by their labels", { expected: /status of 4(00|22)/ 
   await page.goto(quotaPage("acme/ml"));
   await button(page, "Edit policy").click();
   await fill(dialog, { "Enforcement and holds": true, "Default TTL": "2h", "Longest TTL": "1h" });
-  await sees(dialog.getByRole("alert"), "Default TTL: is 2 h, over Longest TTL of 1 h");
+  await sees(dialog.getByRole("alert"), "Default TTL is 2 h, over Longest TTL of 1 h");
   await page.goto("/#/templates");
   await button(card(page, "developer"), "Edit").click();
   await fill(dialog.getByRole("group", { name: "memory_gb" }), { "Soft limit": "max_ttl" });
-  await sees(dialog.getByRole("alert"), 'memory_gb: Soft limit: "max_ttl"');
+  await sees(dialog.getByRole("alert"), 'memory_gb: Soft limit "max_ttl"');
 });
 
 scenario(

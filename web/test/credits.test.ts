@@ -60,8 +60,8 @@ scenario("a reached cap shows in lists, and money has its sign", {}, async (page
   await sees(card(page, "Policy"), "$100.00", "$60.031/");
   for (const [path, name, text] of [
     ["tree?scope=llm", "Quotas", "Cap reached"],
-    ["", "Fullest quotas", "No headroom"],
-    ["tree", "Scopes", "No headroom"],
+    ["", "Fullest quotas", "Nothing available"],
+    ["tree", "Scopes", "Nothing available"],
     ["alerts", "Firing", "($60.03 of $60.03)"],
   ] as const) {
     await page.goto(`/#/${path}`);

@@ -13,7 +13,7 @@ scenario("a denied job leads to the quota in its way and to who holds that", { g
 
   await page.goto("/");
   await sees(card(page, "Fullest quotas").getByRole("row").nth(1), "acme/ml vcpus", "80%");
-  await sees(card(page, "Most denied").getByRole("row").nth(1), /acme\/ml vcpus\s*2/);
+  await sees(card(page, "Needs attention").getByRole("row").nth(1), "acme/ml vcpus", "2 denials");
   await sees(card(page, "Latest denials"), "Waiting cannot help");
 
   await field(page, "Job name").fill("train-2");

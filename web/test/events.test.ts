@@ -1,8 +1,10 @@
 import assert from "node:assert/strict";
-import type { StatusResponse } from "../src/api/types.ts";
+import { createKey, initAuth, signIn } from "./support/auth.ts";
 import { button, card, counts, field, gone, link, sees } from "./support/browser.ts";
 import { acme, allocate, deny, noise } from "./support/ledger.ts";
 import { scenario } from "./support/scenario.ts";
+
+const FIRST_VISIT = { expected: /status of 401/ };
 
 scenario("the feed is newest first and without gaps, and keeps its filters in the link", {}, async (page, node) => {
   await acme(node);
@@ -37,25 +39,66 @@ scenario("the feed is newest first and without gaps, and keeps its filters in th
   await gone(link(page, "denied-web"));
 });
 
-scenario("the cluster page shows roles, lag and a lost quorum", {}, async (page, node) => {
-  await page.goto("/#/cluster");
-  await sees(card(page, "Nodes").getByRole("row").nth(1), "Leader", "0 events");
-  await sees(card(page, "Projections"), "history");
+scenario(
+  "policy changes include approved increases, and name who scheduled a change",
+  FIRST_VISIT,
+  async (page, node) => {
+    await acme(node);
+    const admin = await initAuth(node);
+    const [kim, lee] = [
+      await createKey(node, "kim", "consumer", "acme"),
+      await createKey(node, "lee", "manager", "acme"),
+    ];
+    node.token = kim;
+    const ask = (scope: string, amount: string) =>
+      node.call<{ increase_id: number }>("POST", "/increases", {
+        scope,
+        resource: "vcpus",
+        amount,
+        reason: "a deadline",
+      });
+    const [{ increase_id }] = [await ask("acme/ml", "30"), await ask("acme/web", "55")];
+    node.token = lee;
+    await node.call("POST", `/increases/${increase_id}/approve`, {});
+    await node.shell("quorate quota set acme/ml/vision vcpus 12 --at +5s");
 
-  // `quorate dev` is one node, so the others are made from its answer.
-  const status = await node.call<StatusResponse>("GET", "/cluster");
-  const other = (node_id: number, role: string, revision: number) => ({
-    ...status.nodes[0],
-    member: { node_id, client_address: `node${node_id}:1` },
-    role,
-    revision,
-  });
-  let nodes = [other(1, "leader", 500), other(2, "follower", 458), other(3, "unreachable", 0)];
-  await page.route("**/api/v1/cluster", (route) => route.fulfill({ json: { ...status, nodes } }));
-  await page.reload();
-  await sees(card(page, "Nodes").getByRole("row").nth(2), "Follower", "42 events");
-  await sees(page.locator(".stats"), "2 of 3");
-  nodes = [other(1, "candidate", 500), other(2, "unreachable", 0), other(3, "unreachable", 0)];
-  await page.reload();
-  await sees(page.getByRole("alert"), "No quorum");
-});
+    await page.goto("/#/events?kind=policy");
+    await signIn(page, admin);
+    const rows = card(page, "Feed").getByRole("row");
+    await sees(rows.filter({ hasText: "Increase approved" }), "limit 30", "approved by lee");
+    await sees(rows.filter({ hasText: "limit 10 → 12" }), /lee.*scheduled earlier/);
+    assert.equal(await rows.filter({ hasText: "Increase asked" }).count(), 0);
+  },
+);
+
+scenario(
+  "a row of a moved or deleted scope leads on, or is no link",
+  { expected: /status of 404/ },
+  async (page, node) => {
+    await node.shell(`for scope in llm/old/ada llm/gone llm/stays; do quorate scope create --parents $scope; done
+    quorate quota set llm cost_usd 100
+    quorate quota set llm/old/ada cost_usd 5
+    for scope in llm/old/ada llm/gone llm/stays; do quorate consume $scope:cost_usd=2; done
+    ! quorate consume llm/old/ada:cost_usd=9
+    ! quorate consume llm/stays:cost_usd=900
+    quorate scope create llm/team
+    quorate scope move llm/old llm/team/new
+    quorate scope delete llm/gone`);
+    await page.goto("/#/cost");
+    const report = card(page, "Report");
+    await sees(report, "llm/old Moved or deleted", "llm/gone Moved or deleted");
+    assert.deepEqual(await report.getByRole("link").allInnerTexts(), ["llm/stays"]);
+
+    await page.goto("/");
+    await sees(card(page, "Needs attention"), "llm cost_usd");
+    assert.doesNotMatch(await card(page, "Needs attention").innerText(), /old/);
+    await link(card(page, "Latest denials"), "llm/old/ada cost_usd").click();
+    await sees(page.getByRole("status"), "llm/old/ada was moved to");
+    await link(page, "llm/team/new/ada").click();
+    await sees(card(page, "Policy"), "$5.00");
+
+    await page.goto("/#/events?kind=scopes");
+    await link(card(page, "Feed"), "llm/gone").click();
+    await sees(page.getByRole("status"), "llm/gone was deleted");
+  },
+);

@@ -127,13 +127,14 @@ scenario("a denial offers the cap or the guarantee that it lacks, and nothing fo
       await admin.confirm("goes to an approver");
     };
     await ask("label cap", "New cap", "7", { "With no end": true });
-    await ask("firm room", "New guarantee", "24");
+    await ask("non-preemptible capacity", "New guarantee", "24");
     await sees(card(page, "Open requests"), "to a cap of $7.00/year,model=large", "lab/a vcpus to a guarantee of 24");
     await sees(denials, "rate's burst");
     await gone(button(denials, "Ask for more"));
 
     await admin.go("Requests");
     const entry = (hasText: string) => card(page, "Inbox").getByRole("article").filter({ hasText });
+    await sees(entry("a guarantee of 24"), "It would raise the guarantee from 8, with 0 used or held.");
     await admin.change(
       button(entry("a cap of"), "Deny"),
       { Reason: "no" },
@@ -148,7 +149,7 @@ scenario("a denial offers the cap or the guarantee that it lacks, and nothing fo
 );
 
 scenario(
-  "the standing proposes the binding cap, and the dialog has the other targets",
+  "the quota status proposes the binding cap, and the dialog has the other targets",
   FIRST_VISIT,
   async (page, node) => {
     await node.shell(`quorate scope create llm
@@ -166,3 +167,35 @@ scenario(
     await sees(card(page, "Requests for more"), "to a cap of $80.00/month until");
   },
 );
+
+scenario("an approver sees the cap that a request would raise, and its use", {}, async (page, node) => {
+  await node.shell(`quorate scope create llm
+    quorate quota set llm cost_usd 900 --cap 50/year
+    quorate consume llm:cost_usd=48
+    quorate increase ask llm cost_usd 80/year --reason launch`);
+  await page.goto("/#/requests");
+  const present = "It would raise the cap from $50.00/year, with $48.00 used or held.";
+  await sees(card(page, "Inbox"), present);
+  await button(page, "Approve").click();
+  await sees(page.getByRole("dialog"), present);
+});
+
+scenario("under a soft limit, the proposal is the amount that the request needs", {}, async (page, node) => {
+  await node.call("POST", "/quotas", { scope: "lab", resource: "memory_gb", limit: "100", soft: "10", grace: "1s" });
+  await node.shell("quorate reserve lab:memory_gb=12 --ttl 1h");
+  await page.goto(quotaPage("lab", "memory_gb"));
+  await sees(card(page, "History"), "Clock ended");
+  await node.shell("! quorate reserve lab:memory_gb=8");
+  await button(card(page, "Recent denials"), "Ask for more").click();
+  assert.equal(await field(page, "New limit").inputValue(), "20");
+  await fill(page.getByRole("dialog"), { Reason: "a deadline" });
+  await confirm(page, "Ask");
+
+  await page.goto("/#/requests");
+  await sees(card(page, "Inbox"), "It would raise the limit from 10, with 12 used or held.");
+  await button(page, "Approve").click();
+  await confirm(page, "Approve");
+  await page.goto(quotaPage("lab", "memory_gb"));
+  await sees(page.getByRole("status"), "Soft limit raised to 20");
+  await node.shell("quorate reserve lab:memory_gb=8");
+});

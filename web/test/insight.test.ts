@@ -60,7 +60,31 @@ scenario("a full pool is told to add capacity, which no plan can do", {}, async 
   await allocate(node, "acme", "99", "batch", { ttl: "1h" });
   await page.goto("/#/insight");
   const advice = card(page, "Recommendations").locator("article", { has: link(page, "acme vcpus") });
-  await sees(advice, "Needs more room", "add capacity to the pool of vcpus at acme");
+  await sees(advice, "Needs more capacity", "add capacity to the pool of vcpus at acme");
   assert.equal(await advice.getByRole("button").count(), 0);
   await sees(page.locator(".stats"), "of the busiest resource");
 });
+
+scenario(
+  "a what-if with the present limit finds no difference, and one of an unknown resource fails",
+  { flags: ["--demo"], expected: /status of 404/ },
+  async (page) => {
+    const whatIf = card(page, "What if");
+    for (const [scope, resource, limit] of [
+      ["demo-gpus", "gpus", "64"],
+      ["demo-llm/translator", "cost_usd", "$150"],
+    ] as const) {
+      await page.goto(`/#/insight?scope=${scope}&resource=${resource}`);
+      await sees(card(page, "Forecast"), `${scope} ${resource}`);
+      await field(whatIf, "Limit").fill(limit);
+      await button(page, "Replay").click();
+      await sees(whatIf, `at ${scope}, of`);
+      assert.match(await whatIf.innerText(), /: 0 newly denied, 0 newly admitted\./);
+    }
+    await page.goto("/#/insight?scope=demo-gpus&resource=tpus");
+    await sees(card(page, "Forecast").getByRole("alert"), "tpus");
+    await field(whatIf, "Limit").fill("64");
+    await button(page, "Replay").click();
+    await sees(whatIf.getByRole("alert"), "no resource tpus");
+  },
+);

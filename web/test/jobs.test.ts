@@ -30,7 +30,7 @@ scenario("a GPU pool is set up and run in the browser", OPTIONS, (page, node) =>
     const quota = (Scope: string, Limit: string, more: Entries) =>
       admin.change("New quota", { Scope, Resource: "gpus", Limit, "Sharing a pool": true, ...more }, `limit ${Limit}`);
     await quota("pool", "64", {
-      Notice: "5m",
+      "Preemption grace period": "5m",
       "Enforcement and holds": true,
       "Allow transfers between the scopes below": true,
     });
@@ -57,7 +57,7 @@ scenario("a GPU pool is set up and run in the browser", OPTIONS, (page, node) =>
       {
         "To scope": "pool/vision",
         Amount: "4",
-        "Until (default: for good)": "2040-01-01T00:00",
+        "Until (default: permanently)": "2040-01-01T00:00",
       },
       "4 from pool/speech, until Jan 1, 2040",
     );
@@ -74,7 +74,7 @@ scenario("a GPU pool is set up and run in the browser", OPTIONS, (page, node) =>
     await admin.run("quorate reserve pool/speech:gpus=16 --wait 1h --no-block --job asr");
     await admin.go("Jobs");
     await sees(row(page, "Running", "sweep"), "Preempted");
-    await sees(card(page, "Waiters"), "asr");
+    await sees(card(page, "Pending requests"), "asr");
     await admin.change(row(page, "Running", "sweep").getByRole("button"), {}, "56 gpus goes back");
     await sees(card(page, "Running"), "asr");
 
@@ -141,7 +141,7 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     await button(admin.dialog, "Cancel").click();
     await admin.change("Add credit", { Amount: "25", Name: "payment-1042" }, "payment-1042 of $25.00");
     await sees(card(page, "Credits"), "Balance $25.00");
-    await admin.change("Void", {}, "Credit voided");
+    await admin.change("Void", {}, "$25.00 of the $25.00 issued would be voided");
     await sees(card(page, "Credits"), "Balance $0.00");
 
     await admin.go("Overview");
@@ -163,7 +163,7 @@ scenario("an LLM gateway is set up and invoiced in the browser", OPTIONS, (page,
     );
     assert.equal(readFileSync(await download.path(), "utf8"), invoice);
     await fill(page.locator("main"), { Time: "custom", "First day": "2020-01-01", "Last day": "2020-01-31" });
-    await sees(card(page, "Report"), "Nothing was charged");
+    await sees(card(page, "Report"), "Nothing was used");
     await field(page, "Last day").fill("");
     await sees(card(page, "Report"), "Total $60.03");
   }),

@@ -11,7 +11,7 @@ scenario("an overdraft is marked, and its bar stays within the gauge", {}, async
     ${reserve} --job call-2 --wait 1h --no-block`);
   await page.goto("/#/jobs");
   await sees(card(page, "Running"), "call-1", "Overdraft");
-  await sees(card(page, "Waiters"), "call-2", "Overdraft");
+  await sees(card(page, "Pending requests"), "call-2", "Overdraft");
 
   for (const address of ["/#/quotas", "/#/allowance?scope=llm", "/#/tree", quotaPage("llm", "cost_usd")]) {
     await page.goto(address);

@@ -1,5 +1,31 @@
-import { card, sees } from "./support/browser.ts";
+import assert from "node:assert/strict";
+import { card, counts, link, sees } from "./support/browser.ts";
+import { acme, allocate, deny } from "./support/ledger.ts";
 import { scenario } from "./support/scenario.ts";
+
+scenario("the overview opens on the quotas that need attention", { gate: true }, async (page, node) => {
+  await acme(node);
+  await page.goto("/");
+  const attention = card(page, "Needs attention");
+  await sees(attention, "No quota is locked or nearly full");
+  assert.equal(await page.locator(".card").first().getAttribute("aria-label"), "Needs attention");
+
+  await allocate(node, "acme/ml", "17", "train-1");
+  await deny(node, "acme/web", "41", "shop");
+  await node.shell(`quorate quota set acme api_calls unlimited
+    quorate quota lock acme api_calls --reason abuse
+    quorate quota set acme memory_gb 100 --soft 10
+    quorate reserve acme:memory_gb=11`);
+  await page.reload();
+  const rows = attention.getByRole("row");
+  await sees(rows.nth(1), "acme api_calls", "Locked");
+  await sees(rows.nth(2), "acme/web vcpus", "1 denial");
+  await sees(rows.nth(3), "acme/ml vcpus", "Nearly full", "17 of 20");
+  await sees(rows.nth(4), "acme memory_gb", "Over soft limit");
+  await counts(rows, 5);
+  await link(attention, "1 denial").click();
+  await sees(card(page, "Feed"), "shop");
+});
 
 scenario("the overview has alerts and waiters, and the tree counts held amounts", {}, async (page, node) => {
   await node.shell(`quorate scope create lab
@@ -19,7 +45,7 @@ scenario("the overview has alerts and waiters, and the tree counts held amounts"
   await sees(card(page, "Firing alerts"), "Critical full at lab vcpus", "Show all (1)");
   await sees(card(page, "Queue"), "next waits for 9 vcpus");
   await page.goto("/#/tree");
-  await sees(page.getByRole("row").filter({ hasText: "vision" }), "56 taken");
+  await sees(page.getByRole("row").filter({ hasText: "vision" }), "56 used or held");
 });
 
 scenario("the spend chart leaves out the estimates that are held", {}, async (page, node) => {

@@ -36,7 +36,7 @@ scenario("a pool shows its shares, its queue and a reclaim", { expected }, async
   await reserve(node, "pool/a", "15", { preemptible: true }, 429);
   const sweep = await reserve(node, "pool/a", "12", { job: "sweep", preemptible: true });
   await page.goto(quotaPage("pool"));
-  await sees(card(page, "Pool"), "pool/b", "Notice 1h");
+  await sees(card(page, "Pool"), "pool/b", "Preemption grace period 1h");
   const rows = await card(page, "Pool").locator("tbody tr").allInnerTexts();
   assert.deepEqual(
     rows.map((row) => row.trim().replace(/\s+/g, " ")),
@@ -45,35 +45,35 @@ scenario("a pool shows its shares, its queue and a reclaim", { expected }, async
   await sees(card(page, "Holds"), /Preemptible\s*sweep/);
   await sees(
     card(page, "Recent denials"),
-    "firm room of 8",
+    "non-preemptible capacity of 8",
     "A preemptible request would have fitted",
     "who do not lend it",
   );
 
   const later = await reserve(node, "pool/a", "10", { job: "later", preemptible: true, priority: -1, wait: "1h" });
   const serve = await reserve(node, "pool/b", "8", { job: "serve", wait: "1h" });
-  await sees(card(page, "Holds"), /Preempted\s*sweep.*notice ends in/);
+  await sees(card(page, "Holds"), /Preempted\s*sweep.*grace period ends in/);
   await sees(
-    card(page, "Waiters").getByRole("row"),
-    /^1serve.*8 of pool\/b.*Entitled.*The end of 1 preempted hold.*times out in/,
+    card(page, "Pending requests").getByRole("row"),
+    /^1serve.*8 of pool\/b.*Within its guarantee.*The end of 1 preempted hold.*times out in/,
     /^2later.*Priority -1.*pool vcpus short by 6/,
   );
 
-  await link(card(page, "Waiters"), "later").click();
+  await link(card(page, "Pending requests"), "later").click();
   await link(page, "the queue").click();
-  await button(page, `Cancel waiter ${later}`).click();
+  await button(page, `Cancel pending request ${later}`).click();
   await sees(card(page, "Preview"), "cancelled");
   await confirm(page, "Remove from the queue");
-  await sees(card(page, "Waiters"), "No request is waiting");
+  await sees(card(page, "Pending requests"), "No request is waiting");
 
   await node.call("POST", `/holds/${sweep}/release`, {});
   await page.goto("/#/events?kind=queue");
   await sees(
     page.getByRole("row"),
     /Queued.*waits for 8 vcpus at pool\/b/,
-    `must make room for hold ${serve} by`,
+    `must yield to hold ${serve} by`,
     "as a guarantee is reclaimed",
-    /Earmarked.*the room of its victims/,
+    /Capacity set aside.*the capacity of the jobs that it preempts/,
     /Dequeued.*later.*cancelled/,
   );
   await page.goto("/#/jobs?name=serve");
@@ -85,8 +85,8 @@ scenario("an edit keeps the sharing fields that it does not change", {}, async (
   await page.goto(quotaPage("pool/b"));
   await sees(
     card(page, "Policy"),
-    /Guarantee\s*8\s*Lending limit\s*6\s*Weight\s*2.5\s*Notice\s*0s/,
-    /Longest run\s*4h\s*Half-life\s*2h/,
+    /Guarantee\s*8\s*Lending limit\s*6\s*Weight\s*2.5\s*Preemption grace period\s*0s/,
+    /Longest time limit\s*4h\s*Half-life\s*2h/,
   );
   const edit = async (label: string, value: string) => {
     await button(page, "Edit policy").click();
@@ -98,10 +98,10 @@ scenario("an edit keeps the sharing fields that it does not change", {}, async (
   };
   assert.deepEqual(await edit("Limit", "14"), ["14", "8", "6", "2.5", 0]);
   assert.deepEqual(await edit("Guarantee", "7"), ["14", "7", "6", "2.5", 0]);
-  assert.deepEqual(await edit("Notice", ""), ["14", "7", "6", "2.5", undefined]);
-  await sees(card(page, "Policy"), /Longest run\s*4h\s*Half-life\s*2h/);
+  assert.deepEqual(await edit("Preemption grace period", ""), ["14", "7", "6", "2.5", undefined]);
+  await sees(card(page, "Policy"), /Longest time limit\s*4h\s*Half-life\s*2h/);
   await button(page, "Edit policy").click();
-  await field(page, "Longest run").fill("1h");
+  await field(page, "Longest time limit").fill("1h");
   await field(page, "Half-life").fill("");
   await triesCommand(page, node, /--max-run 1h --half-life none/);
   await confirm(page, "Apply");
@@ -176,13 +176,16 @@ scenario("an operator sees when a waiter starts, and changes its priority", { ex
   const alternatives = [{ lines: [{ scope: "pool/a", resource: "vcpus", amount: "4" }] }];
   const next = await reserve(node, "pool/a", "8", { job: "next", wait: "1d", run: "2h", alternatives });
   await page.goto(quotaPage("pool"));
-  await sees(card(page, "Holds"), /train.*run ends in/);
-  await sees(card(page, "Waiters"), /8 of pool\/a.*or 4 of pool\/a.*for 2h.*Reclaims nothing: .+Estimated start in/);
-  await button(page, `Change the priority of waiter ${next}`).click();
+  await sees(card(page, "Holds"), /train.*time limit in/);
+  await sees(
+    card(page, "Pending requests"),
+    /8 of pool\/a.*or 4 of pool\/a.*for 2h.*Reclaims nothing: .+Estimated start in/,
+  );
+  await button(page, `Change the priority of pending request ${next}`).click();
   await field(page, "Priority").fill("-3");
   await triesCommand(page, node, /quorate queue prioritize.*-3/);
   await confirm(page, "Apply");
-  await sees(card(page, "Waiters"), "Priority -3");
+  await sees(card(page, "Pending requests"), "Priority -3");
   await page.goto("/#/events?kind=queue");
   await sees(page.getByRole("row"), /Hold updated.*now has priority -3/, "or 4 vcpus at pool/a, to run for 2h");
 });
@@ -197,12 +200,12 @@ scenario("an operator reclaims after a cut, and a raise withdraws the notice", {
   await button(page, "Reclaim").click();
   await sees(card(page, "Preview"), /Preempted.*sweep.*as a quota is over its limit/);
   await triesCommand(page, node, /quorate queue reclaim/);
-  await confirm(page, "Give notice");
+  await confirm(page, "Preempt");
   await sees(card(page, "Holds"), /Preempted\s*sweep/);
   await limit("12");
   await gone(button(page, "Reclaim"));
   await page.goto("/#/events?kind=queue");
-  await sees(page.getByRole("row"), /Notice withdrawn.*sweep.*runs on/);
+  await sees(page.getByRole("row"), /Preemption withdrawn.*sweep.*runs on/);
 });
 
 scenario("an overdue hold is marked, and can be alerted on", {}, async (page, node) => {
@@ -210,8 +213,8 @@ scenario("an overdue hold is marked, and can be alerted on", {}, async (page, no
   await reserve(node, "pool/b", "12", { job: "stuck", preemptible: true, confirm_release: true });
   await reserve(node, "pool/a", "8", { wait: "1h" });
   await page.goto("/#/jobs?name=stuck");
-  await sees(card(page, "Holds"), /Overdue.*notice ended/);
-  await sees(card(page, "History"), "not released by the end of its notice");
+  await sees(card(page, "Holds"), /Overdue.*grace period ended/);
+  await sees(card(page, "History"), "not released by the end of its grace period");
   await page.goto("/#/alerts?scope=pool");
   await button(page, "New alert").click();
   await field(page.getByRole("dialog"), "Name").fill("stuck");
@@ -231,7 +234,7 @@ scenario(
     const token = await createKey(node, "ada", "viewer", "pool/a");
     await page.goto("/#/queue");
     await signIn(page, token);
-    await sees(card(page, "Waiters"), "without room (guaranteed to others)", "No estimated start");
-    assert.equal(await card(page, "Waiters").getByRole("button").count(), 0);
+    await sees(card(page, "Pending requests"), "has too little available (guaranteed to others)", "No estimated start");
+    assert.equal(await card(page, "Pending requests").getByRole("button").count(), 0);
   },
 );

@@ -17,7 +17,7 @@ scenario(
     await button(page, "Import prices").click();
     const dialog = page.getByRole("dialog");
     await choose(page, "twice.csv", Buffer.from("model,input,per\na,1,million\na,1,million\na,2,million\n"));
-    await sees(dialog.getByRole("alert"), "Line 4: names a price of input_tokens a second time");
+    await sees(dialog.getByRole("alert"), "Line 4 names a price of input_tokens twice");
 
     const csv = ["Engine;Input;Notes", ...Array.from({ length: 300 }, (_, index) => `m-${index};${index},50;x`)].join(
       "\n",

@@ -2,6 +2,7 @@ import assert from "node:assert/strict";
 import type { Page } from "playwright-core";
 import { createKey, grant, initAuth, menu, signIn } from "./support/auth.ts";
 import { button, card, field, gone, link, sees } from "./support/browser.ts";
+import { fill } from "./support/console.ts";
 import { acme, allocate, deny, quotaPage, readQuota, smallTemplate } from "./support/ledger.ts";
 import type { Node } from "./support/node.ts";
 import { scenario } from "./support/scenario.ts";
@@ -9,7 +10,7 @@ import { scenario } from "./support/scenario.ts";
 // The 401 is that of the first visit. A 403 or 404 means that the dashboard asked for what the person may not have.
 const FIRST_VISIT = { expected: /status of 401/ };
 const EDITS =
-  /^(Add|Apply|Approve|Ask|Deny|Import|Book|Change|Close|Delete|Disable|Edit|Enable|Extend|Labels|Lend|Lock|Move|New|Override|Release|Replay|Set|Silence|Unlock)/;
+  /^(Add|Apply|Approve|Ask|Deny|Import|Book|Change|Close|Delete|Disable|Edit|Enable|Extend|Labels|Lend|Lock|Move|New|Override|Release|Replay|Set|Silence|Top|Unlock)/;
 
 async function enterAs(page: Page, node: Node, role: string, scope: string, ...others: string[]): Promise<void> {
   await acme(node);
@@ -58,17 +59,17 @@ scenario("a viewer is offered no edits and no events", FIRST_VISIT, async (page,
     "Overview",
     "Tree",
     "Quotas",
+    "Requests",
+    "Templates",
+    "Rules",
     "Jobs",
     "Queue",
-    "Requests",
+    "Bookings",
     "Cost",
     "Statements",
     "Balances",
-    "Bookings",
-    "Insight",
     "Alerts",
-    "Rules",
-    "Templates",
+    "Insight",
     "Cluster",
   ];
   assert.deepEqual(await menu(page), pages);
@@ -99,18 +100,18 @@ scenario(
       "Overview",
       "Tree",
       "Quotas",
+      "Requests",
+      "Templates",
+      "Rules",
       "Jobs",
       "Queue",
-      "Requests",
+      "Bookings",
       "Cost",
       "Statements",
       "Balances",
-      "Bookings",
-      "Insight",
       "Alerts",
+      "Insight",
       "Events",
-      "Rules",
-      "Templates",
     ]);
     await visitEveryPage(page, async () =>
       assert.doesNotMatch(await page.locator("main").innerText(), /web|other-tenant/),
@@ -121,8 +122,8 @@ scenario(
     assert.deepEqual(await edits(page), ["New alert", "Silence", "Edit", "Delete"]);
 
     await page.goto("/#/jobs?name=train-2");
-    await sees(card(page, "Denials"), "acme vcpus had no room", "its figures are not shown");
-    await sees(page.getByRole("status"), "would still be denied: acme vcpus without room");
+    await sees(card(page, "Denials"), "acme vcpus had too little available", "its figures are not shown");
+    await sees(page.getByRole("status"), "would still be denied: acme vcpus has too little available");
     assert.equal(await link(page, "acme vcpus").count(), 0);
 
     await page.goto(quotaPage("acme/ml"));
@@ -155,7 +156,7 @@ scenario("what is refused is shown as such", { expected: /status of 40[134]/ }, 
   await page.goto(quotaPage("acme/web"));
   await sees(page.getByRole("alert"), "acme/web");
   await page.goto("/#/cluster");
-  await sees(page.getByRole("alert"), "needs the permission view at the top");
+  await sees(page.getByRole("alert"), "needs the permission view cluster-wide");
 });
 
 scenario("a person with several subtrees picks one", FIRST_VISIT, async (page, node) => {
@@ -174,11 +175,39 @@ scenario("a person with several subtrees picks one", FIRST_VISIT, async (page, n
 
 scenario("a consumer has the consumer view, until it is granted more", FIRST_VISIT, async (page, node) => {
   await enterAs(page, node, "consumer", "acme/ml");
-  assert.deepEqual(await menu(page), ["Standing"]);
-  await sees(card(page, "vcpus"), /At most 15 .*obtainable/, "15 of 20 left", /Taken\s*5/);
+  assert.deepEqual(await menu(page), ["Quota status"]);
+  await sees(card(page, "vcpus"), /At most 15 .*available/, "15 of 20 left", /Used or held\s*5/);
   await field(page, "Scope").fill("acme/ml/vision");
-  await sees(card(page, "vcpus"), /At most 5 .*obtainable/, "5 of 10 left", /Taken\s*5/);
+  await sees(card(page, "vcpus"), /At most 5 .*available/, "5 of 10 left", /Used or held\s*5/);
   await grant(node, "kim", "viewer", "acme/ml");
   await page.reload();
   await sees(card(page, "Fullest quotas"), "acme/ml/vision");
 });
+
+scenario(
+  "a tenant's administrator manages keys and credits within its subtree only",
+  FIRST_VISIT,
+  async (page, node) => {
+    await enterAs(page, node, "admin", "acme/ml");
+    await createKey(node, "other-tenant", "viewer", "acme/web");
+    await node.shell(`for scope in acme/ml acme/ml/vision acme/web; do
+    quorate quota set $scope cost_usd 0
+    quorate credit add $scope cost_usd 5 --name welcome
+  done`);
+    assert.deepEqual((await menu(page)).slice(-2), ["Events", "Access"]);
+    await visitEveryPage(page, async () =>
+      assert.doesNotMatch(await page.locator("main").innerText(), /web|other-tenant/),
+    );
+
+    await button(page, "New API key").click();
+    await fill(page.getByRole("dialog"), { Name: "ci", Role: "consumer" });
+    await button(page.getByRole("dialog"), "Create").click();
+    await card(page, "Token").waitFor();
+    await button(page, "Close").click();
+    await sees(card(page, "API keys"), "consumer at acme/ml");
+
+    await page.goto("/#/balances");
+    await button(page, "Top up acme/ml/vision cost_usd").waitFor();
+    assert.deepEqual(await page.getByRole("button", { name: /^Top up/ }).count(), 1);
+  },
+);

@@ -20,6 +20,23 @@ scenario(
   },
 );
 
+scenario("the menu is grouped by task", {}, async (page) => {
+  await page.goto("/");
+  const groups = page.getByRole("navigation", { name: "Pages" }).getByRole("group");
+  await groups.first().waitFor();
+  const entries = (await groups.all()).map(async (group) => [
+    await group.getAttribute("aria-label"),
+    (await group.getByRole("link").allInnerTexts()).join(" "),
+  ]);
+  assert.deepEqual(await Promise.all(entries), [
+    ["Set limits", "Tree Quotas Requests Templates Rules"],
+    ["Run jobs", "Jobs Queue Bookings"],
+    ["Bill", "Cost Statements Balances"],
+    ["Monitor", "Alerts Insight Events"],
+    ["Administer", "Access Cluster"],
+  ]);
+});
+
 scenario("a slow answer shows as loading", {}, async (page) => {
   await page.route(/quotas\/overview/, () => undefined);
   await page.goto("/");
@@ -36,12 +53,12 @@ scenario(
     await sees(card(page, "Holds"), "before");
     await node.kill();
     await sees(page.getByRole("alert"), "Disconnected");
-    await meter(page, "Utilisation", "25%").waitFor();
+    await meter(page, "Utilization", "25%").waitFor();
 
     await node.start();
     await allocate(node, "acme/ml", "5", "after");
     await sees(page.locator(".connection"), "Live");
-    await meter(page, "Utilisation", "50%").waitFor();
+    await meter(page, "Utilization", "50%").waitFor();
     await sees(card(page, "Holds"), "after");
     await gone(page.getByRole("alert"));
   },

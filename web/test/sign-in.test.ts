@@ -14,8 +14,8 @@ const REFUSED = { expected: /status of 401/ };
 const stored = (page: Page, where: "localStorage" | "sessionStorage") =>
   page.evaluate((name) => JSON.stringify(window[name]), where);
 
-const useProvider = (node: Node, issuer: string) =>
-  node.restartWith(`[oidc]\nissuer = "${issuer}"\naudience = "quorate"\nclient_id = "dashboard"`);
+const oidcSection = (issuer: string) => `[oidc]\nissuer = "${issuer}"\naudience = "quorate"\nclient_id = "dashboard"`;
+const useProvider = (node: Node, issuer: string) => node.restartWith(oidcSection(issuer));
 
 scenario("a key signs in and out, and its token is in no URL", { gate: true, ...REFUSED }, async (page, node) => {
   await acme(node);
@@ -36,7 +36,7 @@ scenario("a key signs in and out, and its token is in no URL", { gate: true, ...
   await page.reload();
   await sees(page.locator(".connection"), "Live");
   await allocate(node, "acme/ml", "5", "train-1");
-  await meter(page, "Utilisation", "25%").waitFor();
+  await meter(page, "Utilization", "25%").waitFor();
 
   const [download] = await Promise.all([page.waitForEvent("download"), link(page, "CSV").click()]);
   assert.match(await readFile(await download.path(), "utf8"), /acme\/ml/);
@@ -141,6 +141,106 @@ scenario("single sign-on goes through the provider and back to the page", REFUSE
   await sees(page.locator(".connection"), "Live");
   assert.equal(page.url(), node.origin + quotaPage("acme/ml"));
 });
+
+scenario(
+  "single sign-on works over HTTPS, with a provider on HTTPS",
+  { ...REFUSED, browser: { ignoreHTTPSErrors: true } },
+  async (page, node) => {
+    const tls = await node.issueCertificate();
+    const origin = node.origin.replace("http:", "https:");
+    await using provider = await startProvider(origin, tls);
+    await node.restartWithTls(tls, `${oidcSection(provider.issuer)}\nca = "${tls.ca}"`);
+    await acme(node);
+    await initAuth(node);
+    await grant(node, "group:ml", "viewer", "acme/ml");
+    await page.route(`${provider.issuer}/**`, (route) => route.continue());
+    const socket = page.waitForEvent("websocket");
+
+    await page.goto(origin + quotaPage("acme/ml"));
+    await button(page, "Sign in with single sign-on").click();
+    await field(page, "User").fill("alice");
+    await button(page, "Allow").click();
+    await sees(card(page, "Account"), "oidc:alice");
+    await sees(page.locator(".connection"), "Live");
+    assert.match((await socket).url(), /^wss:/);
+    assert.equal(page.url(), origin + quotaPage("acme/ml"));
+    await allocate(node, "acme/ml", "5", "train-1");
+    await meter(page, "Utilization", "25%").waitFor();
+  },
+);
+
+scenario(
+  "the token of one's own rotated key stays until its dialog is closed, and the tab goes on",
+  { gate: true, expected: /status of 401|WebSocket/ },
+  async (page, node) => {
+    await acme(node);
+    const old = await initAuth(node);
+    await page.goto("/#/access");
+    await signIn(page, old);
+    await sees(page.locator(".connection"), "Live");
+    await button(card(page, "API keys"), "Rotate").click();
+    await sees(card(page, "Preview"), "key admin rotated");
+    // The worst order: the page is refused for its old token before the new one arrives.
+    await page.route(/rotate$/, async (route) => {
+      const refused = page.waitForResponse((response) => response.status() === 401);
+      const response = await route.fetch();
+      await (await refused).finished();
+      await route.fulfill({ response });
+    });
+    await button(page.getByRole("dialog"), "Rotate").click();
+
+    const shown = card(page, "Token").locator("pre");
+    node.token = await shown.innerText();
+    assert.notEqual(node.token, old);
+    await createKey(node, "later", "viewer", "acme");
+    await sees(page.locator("main"), "later");
+    await sees(page.locator(".connection"), "Live");
+    assert.equal(await shown.innerText(), node.token);
+    await button(page, "Close").click();
+    await page.reload();
+    await sees(card(page, "API keys"), "later");
+    node.token = old;
+    await node.call("GET", "/auth/whoami", undefined, { status: 401 });
+  },
+);
+
+scenario(
+  "whoever signs in after someone else starts on their own page",
+  { expected: /status of 401|WebSocket/ },
+  async (page, node) => {
+    await acme(node);
+    const admin = await initAuth(node);
+    const [kim, lee] = [
+      await createKey(node, "kim", "viewer", "acme/ml"),
+      await createKey(node, "lee", "viewer", "acme/web"),
+    ];
+    const heading = page.getByRole("heading", { level: 1 });
+    const switchTo = async (token: string, name: string) => {
+      await signIn(page, token);
+      await sees(card(page, "Account"), name);
+    };
+    await page.goto("/#/access");
+    await switchTo(admin, "admin");
+    await button(page, "Sign out").click();
+    await switchTo(admin, "admin");
+    assert.equal(await heading.innerText(), "Access");
+
+    await button(page, "Sign out").click();
+    await switchTo(kim, "kim");
+    assert.equal(await heading.innerText(), "Overview");
+
+    await page.goto(quotaPage("acme/ml"));
+    await card(page, "Policy").waitFor();
+    await node.call("DELETE", "/auth/keys/kim");
+    await switchTo(lee, "lee");
+    assert.equal(await heading.innerText(), "Overview");
+
+    await button(page, "Sign out").click();
+    await page.goto("/#/cluster");
+    await switchTo(admin, "admin");
+    assert.equal(await heading.innerText(), "Cluster");
+  },
+);
 
 scenario("a group overage is shown after single sign-on", REFUSED, async (page, node) => {
   await using provider = await startProvider(node.origin);

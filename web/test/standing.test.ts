@@ -29,7 +29,7 @@ scenario("a consumer in a full pool sees its guarantee, its work and nothing of 
   });
   await page.goto("/");
   await signIn(page, await createKey(node, "kim", "consumer", "lab/speech"));
-  await sees(card(page, "vcpus"), "Nothing obtainable now", /Guaranteed\s*16/, /wait/i);
+  await sees(card(page, "vcpus"), "Nothing available now", /Guaranteed\s*16/, /wait/i);
   await sees(card(page, "Running"), "mine", "2 vcpus");
   await sees(card(page, "Waiting"), "next", "4 vcpus");
   await sees(card(page, "Latest denials"), "8 vcpus");
@@ -73,7 +73,7 @@ scenario(
     await customer.goto(address);
     await sees(
       card(customer, "cost_usd"),
-      "$0.03 obtainable now",
+      "$0.03 available now",
       "the cap of $10.00 per day",
       "$290.03 of $300.00 left",
     );

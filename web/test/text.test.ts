@@ -18,7 +18,7 @@ scenario("users' text stays text, and survives links", {}, async (page, node) =>
   const policy = (await page.goto("/"))?.headers()["content-security-policy"] ?? "";
   assert.match(policy, /default-src 'none'.*require-trusted-types-for 'script'/);
   assert.doesNotMatch(policy, /unsafe/);
-  await shownIn("Fullest quotas", "Most denied", "Latest denials");
+  await shownIn("Fullest quotas", "Needs attention", "Latest denials");
   await link(card(page, "Latest denials"), HOSTILE).click();
   await shownIn("Denials", "Holds", "History");
   await link(page, `${HOSTILE} vcpus`).click();

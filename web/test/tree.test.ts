@@ -32,21 +32,21 @@ scenario("a live update does not make a freed quota look blocked", {}, async (pa
   await meter(page, "acme/web vcpus", "100%").waitFor();
   await node.call("DELETE", `/allocations/${id}`);
   await meter(page, "acme/web vcpus", "0%").waitFor();
-  assert.equal(await page.getByText("No headroom").count(), 0);
+  assert.equal(await page.getByText("Nothing available").count(), 0);
 });
 
 scenario("the tree opens, pages and searches, and its links can be shared", {}, async (page, node) => {
   await acme(node);
   await noise(node, 121);
   await page.goto("/#/tree");
-  await button(page, "Children of acme").click();
   await button(page, "Children of acme/ml").click();
-  await button(page, "Children of noise").click();
   await sees(card(page, "Scopes"), "50 of 120");
   await button(page, "Show more").click();
   await sees(card(page, "Scopes"), "100 of 120", "n0099");
+  await button(page, "Children of noise").click();
   await page.reload();
   await link(page, "vision").waitFor();
+  assert.equal(await button(page, "Children of noise").getAttribute("aria-expanded"), "false");
 
   await field(page, "Search scopes").fill("VIS");
   await link(card(page, "Matching scopes"), "acme/ml/vision").waitFor();
@@ -58,6 +58,20 @@ scenario("the tree opens, pages and searches, and its links can be shared", {}, 
 
   await page.goto("/#/tree?q=nothing");
   await sees(card(page, "Matching scopes"), "No scope matches");
+});
+
+scenario("the tree keeps the limits of teams, however many roots there are", {}, async (page, node) => {
+  await node.shell(`quorate scope create --parents lab/vision
+    quorate quota set lab/vision vcpus 8
+    quorate scope create other
+    for resource in memory_gb storage_gb api_calls instances; do quorate quota set other $resource 5; done`);
+  await page.goto("/#/tree");
+  await meter(page, "lab/vision vcpus", "0%").waitFor();
+
+  await node.shell("for root in a b c d; do quorate scope create $root; done");
+  await page.reload();
+  await button(page, "Children of lab").click();
+  await meter(page, "lab/vision vcpus", "0%").waitFor();
 });
 
 scenario("100,000 scopes stay usable", {}, async (page, node) => {

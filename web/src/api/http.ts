@@ -33,12 +33,16 @@ export interface Change {
   version?: number;
   /** It is sent again with the `next_cursor` of each answer. */
   inSteps?: boolean;
+  /** Its answer has the token that replaces this tab's. */
+  replacesToken?: boolean;
   cli: Invocation;
 }
 
 /** Fires when everything on the screen has to be read again. */
 export const invalidated = new Emitter();
 let lastChange = -Infinity;
+/** Other requests may be refused for the old token before the answer with the new one arrives. */
+let isReplacingToken = false;
 
 /** Throws unless the answer is a success. */
 async function call(path: string, init: RequestInit, bearer: string): Promise<Response> {
@@ -56,7 +60,7 @@ async function call(path: string, init: RequestInit, bearer: string): Promise<Re
   // The page words these two in its own way.
   const detail = problem.detail.replace(/^(unauthenticated|permission denied): /, "");
   // An answer to an earlier token says nothing of the present one.
-  if (problem.status === 401 && bearer === token.value) unauthenticated.emit(detail);
+  if (problem.status === 401 && bearer === token.value && !isReplacingToken) unauthenticated.emit(detail);
   if (problem.reason !== "PERMISSION_DENIED") throw new ApiError(detail, problem);
   rightsInDoubt.emit();
   throw new ApiError(`Permission denied: ${detail}`, problem);
@@ -109,7 +113,9 @@ export async function send(change: Change, by: { key: string; actor: string; rea
   const headers: Record<string, string> = { "Idempotency-Key": by.key, "Quorate-Actor-Bin": base64(by.actor) };
   if (by.reason) headers["Quorate-Reason-Bin"] = base64(by.reason);
   try {
-    let answer = await submit<{ next_cursor?: number }>(change, headers);
+    isReplacingToken = change.replacesToken === true;
+    let answer = await submit<{ next_cursor?: number; token?: string }>(change, headers);
+    if (change.replacesToken && answer.token) token.set(answer.token);
     for (let step = 1; change.inSteps && answer.next_cursor !== undefined; step++) {
       // The keys are derived, so that a retry replays the finished steps.
       headers["Idempotency-Key"] = `${by.key}-${step}`;
@@ -117,6 +123,7 @@ export async function send(change: Change, by: { key: string; actor: string; rea
     }
     return answer;
   } finally {
+    isReplacingToken = false;
     lastChange = performance.now();
     invalidated.emit();
   }

@@ -47,6 +47,8 @@ identity.subscribe(() => {
   connectIn(0);
 });
 
+token.subscribe(() => connectIn(0));
+
 function disconnect(): void {
   const old = socket;
   socket = undefined;

@@ -36,14 +36,15 @@ export const quotas = (filter: { scope: string; resource?: string; status?: stri
 export const fullest = (filter: { scope: string; resource: string }) =>
   pager<api.QuotaSummary>("/quotas/utilization", "quotas", filter);
 
-export const holds = (filter: { scope?: string; job?: string }) => pager<api.Hold>("/holds", "holds", filter);
+export const holds = (filter: { scope?: string; job?: string; name?: string; include_waiters?: boolean }) =>
+  pager<api.Hold>("/holds", "holds", filter);
 
 export const queue = (filter: api.QuotaName) => pager<api.Waiter>("/queue", "waiters", { ...filter });
 
 export const explainWaiter = (id: number, signal: AbortSignal) =>
   read<api.ExplainWaiterResponse>(`/queue/${id}`, {}, signal);
 
-export const history = (of: api.QuotaName | { job: string }) =>
+export const history = (of: api.QuotaName | { job: string } | { hold_id: number }) =>
   pager<api.Event>("/history", "events", { ...of, newest_first: true });
 
 export const resources = pager<api.Resource>("/resources", "resources", {});
@@ -175,23 +176,30 @@ export const usageHistory = ({ scope, resource }: api.QuotaName, spanMs: number,
 export const usageCsvPath = ({ scope, resource }: api.QuotaName, spanMs: number) =>
   usagePath(scope) + queryString({ resource, start: since(spanMs), format: "csv" });
 
-export const check = (
-  { lines, ttl_ms, preemptible, lasting }: NonNullable<api.BatchCommand["reserve"]>,
-  signal: AbortSignal,
-) =>
+export const check = ({ lines, labels, cost, ttl_ms, preemptible, lasting }: api.QuotaRequest, signal: AbortSignal) =>
   ask<api.CheckAllocationResponse>(
     "/allocations/check",
     {
       lines: lines.map(({ scope, resource, amount }) => ({ scope, resource, amount })),
+      labels,
+      cost: cost || undefined,
       ttl_ms: lasting ? undefined : ttl_ms,
       preemptible,
     },
     signal,
   );
 
+const eventsFrom = (from_revision: string | number, signal: AbortSignal) =>
+  read<api.ListEventsResponse>("/events", { from_revision, page_size: 1 }, signal);
+
 export async function event(revision: string, signal: AbortSignal): Promise<api.Event | null> {
-  const page = await read<api.ListEventsResponse>("/events", { from_revision: revision, page_size: 1 }, signal);
-  return page.events.find((found) => String(found.revision) === revision) ?? null;
+  return (await eventsFrom(revision, signal)).events.find((found) => String(found.revision) === revision) ?? null;
+}
+
+/** The event that made a schedule or a loan. After a restore, an id is its revision plus 1,000 times the epoch's id. */
+export async function eventWithId(id: number, before: number, signal: AbortSignal): Promise<api.Event | null> {
+  const revision = id < before ? id : id - 1000 * (await eventsFrom(before, signal)).epoch_id;
+  return revision > 0 && revision < before ? event(String(revision), signal) : null;
 }
 
 export const cluster = (signal: AbortSignal) => get<api.StatusResponse>("/cluster", {}, signal);

@@ -820,6 +820,7 @@ export interface components {
         [key: string]: string;
       };
       reported_cost?: string;
+      former: boolean;
     };
     CostStarted: {
       hold_id: number;

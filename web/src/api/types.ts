@@ -16,5 +16,9 @@ export type NoticeCause = NonNullable<schema.Preempted["cause"]>;
 export type QuotaSource = NonNullable<schema.QuotaAssignment["source"]>;
 export type Severity = NonNullable<schema.Alert["severity"]>;
 
+/** A reservation, or a spend, which has some of the same fields. */
+export type QuotaRequest = Pick<schema.ConsumeRequest, "lines" | "job" | "consumer" | "labels" | "cost"> &
+  Partial<Pick<schema.ReserveRequest, "name" | "ttl_ms" | "preemptible" | "lasting">>;
+
 /** The identity of a rule or an alert. */
 export type Named = Pick<schema.Alert, "scope" | "name">;

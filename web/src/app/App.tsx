@@ -86,7 +86,7 @@ function Denied({ page }: { page: Page }) {
       <PageHeader title="Permission denied" />
       <Notice tone="danger">
         This page needs the permission <code>{page.needs}</code>
-        {page.atTop && " at the top (/)"}. An administrator gives it with <code>quorate auth grant</code>.
+        {page.clusterWide && " cluster-wide (at /)"}. An administrator gives it with <code>quorate auth grant</code>.
       </Notice>
     </>
   );

@@ -3,7 +3,7 @@ import { Account } from "../auth/Account";
 import { Icon } from "../components/Icon";
 import { useStore } from "../lib/store";
 import { helpOpen } from "./keys";
-import { offeredPages } from "./pages";
+import { offeredPages, SECTIONS } from "./pages";
 import { href } from "./router";
 import { dark, toggleTheme } from "./theme";
 
@@ -24,15 +24,9 @@ export function Sidebar({ current }: { current?: string }) {
         Quorate
       </a>
       <nav aria-label="Pages">
-        {offeredPages().map(
-          ({ path, menu }) =>
-            menu && (
-              <a key={path} href={href(path)} aria-current={path === current ? "page" : undefined}>
-                <Icon name={menu.icon} />
-                {menu.title}
-              </a>
-            ),
-        )}
+        {SECTIONS.map((name) => (
+          <Section key={name} name={name} current={current} />
+        ))}
       </nav>
       <Account />
       <div class="about">
@@ -57,5 +51,21 @@ export function Sidebar({ current }: { current?: string }) {
         </button>
       </div>
     </aside>
+  );
+}
+
+function Section({ name, current }: { name: string; current?: string }) {
+  const entries = offeredPages().flatMap(({ path, menu }) => (menu?.section === name ? { path, ...menu } : []));
+  if (entries.length === 0) return null;
+  return (
+    <div role={name ? "group" : undefined} aria-label={name || undefined}>
+      {name && <small aria-hidden="true">{name}</small>}
+      {entries.map(({ path, icon, title }) => (
+        <a key={path} href={href(path)} aria-current={path === current ? "page" : undefined}>
+          <Icon name={icon} />
+          {title}
+        </a>
+      ))}
+    </div>
   );
 }

@@ -10,7 +10,7 @@ import { CostPage } from "../pages/cost/CostPage";
 import { EventPage } from "../pages/EventPage";
 import { EventsPage } from "../pages/EventsPage";
 import { InsightPage } from "../pages/insight/InsightPage";
-import { JobsPage } from "../pages/JobsPage";
+import { JobsPage } from "../pages/jobs/JobsPage";
 import { OverviewPage } from "../pages/overview/OverviewPage";
 import { QueuePage } from "../pages/QueuePage";
 import { QuotaPage } from "../pages/quota/QuotaPage";
@@ -24,61 +24,71 @@ import { TemplatesPage } from "../pages/TemplatesPage";
 import { TreePage } from "../pages/tree/TreePage";
 import type { Route } from "./router";
 
+/** The sections of the menu, by task. The first has no heading. */
+export const SECTIONS = ["", "Set limits", "Run jobs", "Bill", "Monitor", "Administer"] as const;
+
+/** An entry of the menu. `key` follows "g". */
+const entry = (section: (typeof SECTIONS)[number], title: string, icon: IconName, key: string) => ({
+  section,
+  title,
+  icon,
+  key,
+});
+
 export interface Page {
   path: string;
   component: ComponentType<{ route: Route }>;
-  /** The permission without which it shows nothing: somewhere, or `atTop`. */
+  /** The permission without which it shows nothing: somewhere, or `clusterWide`. */
   needs: Permission;
-  atTop?: boolean;
-  /** Its entry in the navigation; `key` follows "g". */
-  menu?: { title: string; icon: IconName; key: string };
+  clusterWide?: boolean;
+  menu?: ReturnType<typeof entry>;
   /** The entry that is marked while a page without one is open. */
   under?: string;
 }
 
 const PAGES: Page[] = [
-  { path: "", component: OverviewPage, needs: "view", menu: { title: "Overview", icon: "overview", key: "o" } },
-  { path: "tree", component: TreePage, needs: "view", menu: { title: "Tree", icon: "tree", key: "t" } },
-  { path: "quotas", component: QuotasPage, needs: "view", menu: { title: "Quotas", icon: "bars", key: "q" } },
+  { path: "", component: OverviewPage, needs: "view", menu: entry("", "Overview", "overview", "o") },
+  { path: "allowance", component: StandingPage, needs: "check", menu: entry("", "Quota status", "bars", "a") },
+
+  { path: "tree", component: TreePage, needs: "view", menu: entry("Set limits", "Tree", "tree", "t") },
+  { path: "quotas", component: QuotasPage, needs: "view", menu: entry("Set limits", "Quotas", "bars", "q") },
   { path: "quota", component: QuotaPage, needs: "view", under: "quotas" },
-  { path: "allowance", component: StandingPage, needs: "check", menu: { title: "Standing", icon: "bars", key: "a" } },
-  { path: "jobs", component: JobsPage, needs: "view", menu: { title: "Jobs", icon: "job", key: "j" } },
-  { path: "queue", component: QueuePage, needs: "view", menu: { title: "Queue", icon: "queue", key: "w" } },
-  { path: "requests", component: RequestsPage, needs: "view", menu: { title: "Requests", icon: "inbox", key: "u" } },
-  { path: "cost", component: CostPage, needs: "view", menu: { title: "Cost", icon: "cost", key: "m" } },
-  {
-    path: "statements",
-    component: StatementsPage,
-    needs: "view",
-    menu: { title: "Statements", icon: "sheet", key: "n" },
-  },
-  { path: "statement", component: StatementPage, needs: "view", under: "statements" },
-  { path: "balances", component: BalancesPage, needs: "view", menu: { title: "Balances", icon: "wallet", key: "d" } },
-  { path: "bookings", component: BookingsPage, needs: "view", menu: { title: "Bookings", icon: "calendar", key: "b" } },
-  { path: "insight", component: InsightPage, needs: "view", menu: { title: "Insight", icon: "trend", key: "i" } },
-  { path: "alerts", component: AlertsPage, needs: "view", menu: { title: "Alerts", icon: "bell", key: "l" } },
-  { path: "events", component: EventsPage, needs: "events", menu: { title: "Events", icon: "events", key: "e" } },
-  { path: "event", component: EventPage, needs: "events", under: "events" },
-  { path: "rules", component: RulesPage, needs: "view", menu: { title: "Rules", icon: "filter", key: "r" } },
+  { path: "requests", component: RequestsPage, needs: "view", menu: entry("Set limits", "Requests", "inbox", "u") },
   {
     path: "templates",
     component: TemplatesPage,
     needs: "view",
-    menu: { title: "Templates", icon: "template", key: "p" },
+    menu: entry("Set limits", "Templates", "template", "p"),
   },
-  { path: "access", component: AccessPage, needs: "grants", menu: { title: "Access", icon: "lock", key: "s" } },
+  { path: "rules", component: RulesPage, needs: "view", menu: entry("Set limits", "Rules", "filter", "r") },
+
+  { path: "jobs", component: JobsPage, needs: "view", menu: entry("Run jobs", "Jobs", "job", "j") },
+  { path: "queue", component: QueuePage, needs: "view", menu: entry("Run jobs", "Queue", "queue", "w") },
+  { path: "bookings", component: BookingsPage, needs: "view", menu: entry("Run jobs", "Bookings", "calendar", "b") },
+
+  { path: "cost", component: CostPage, needs: "view", menu: entry("Bill", "Cost", "cost", "m") },
+  { path: "statements", component: StatementsPage, needs: "view", menu: entry("Bill", "Statements", "sheet", "n") },
+  { path: "statement", component: StatementPage, needs: "view", under: "statements" },
+  { path: "balances", component: BalancesPage, needs: "view", menu: entry("Bill", "Balances", "wallet", "d") },
+
+  { path: "alerts", component: AlertsPage, needs: "view", menu: entry("Monitor", "Alerts", "bell", "l") },
+  { path: "insight", component: InsightPage, needs: "view", menu: entry("Monitor", "Insight", "trend", "i") },
+  { path: "events", component: EventsPage, needs: "events", menu: entry("Monitor", "Events", "events", "e") },
+  { path: "event", component: EventPage, needs: "events", under: "events" },
+
+  { path: "access", component: AccessPage, needs: "grants", menu: entry("Administer", "Access", "lock", "s") },
   {
     path: "cluster",
     component: ClusterPage,
     needs: "view",
-    atTop: true,
-    menu: { title: "Cluster", icon: "cluster", key: "c" },
+    clusterWide: true,
+    menu: entry("Administer", "Cluster", "cluster", "c"),
   },
 ];
 
-export const isAllowed = ({ needs, atTop }: Page) => (atTop ? may(needs, "") : maySomewhere(needs));
+export const isAllowed = ({ needs, clusterWide }: Page) => (clusterWide ? may(needs, "") : maySomewhere(needs));
 
-/** The standing is for scopes of which the other pages show nothing. */
+/** The quota status is for scopes of which the other pages show nothing. */
 const isOfUse = ({ needs }: Page) => needs !== "check" || subtrees("check").some((scope) => !may("view", scope));
 
 export const offeredPages = () => PAGES.filter((page) => isAllowed(page) && isOfUse(page));

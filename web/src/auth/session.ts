@@ -3,7 +3,8 @@ import { redeem, signInOptions, whoami } from "../api/auth";
 import { ApiError } from "../api/http";
 import { rightsInDoubt, token, unauthenticated } from "../api/token";
 import type { GetIdentityResponse } from "../api/types";
-import { Store } from "../lib/store";
+import { href, replaceUrl } from "../app/router";
+import { Store, tabValue } from "../lib/store";
 import { takeAnswer } from "./oidc";
 import { hasAuth, identity, lastScope } from "./rights";
 
@@ -35,8 +36,23 @@ export const entrance = new Store<Entrance>({ state: "waiting" });
 let generation = 0;
 let refreshing = false;
 
+/** The last person with a token in this tab, and the page that they left. Both outlast the trip to a provider. */
+const lastPrincipal = tabValue("principal");
+const leftPage = tabValue("page");
+
+/** A person comes back to their own page, and a link that was opened meanwhile stays. Anyone else starts at home. */
+function leavePageOfOthers({ principal }: GetIdentityResponse): void {
+  if (lastPrincipal.value && lastPrincipal.value !== principal) {
+    lastScope.set("");
+    if (leftPage.value === location.hash) replaceUrl(href(""));
+  }
+  leftPage.set("");
+}
+
 export function enter(as: GetIdentityResponse, bearer = ""): void {
   generation++;
+  leavePageOfOthers(as);
+  lastPrincipal.set(bearer && as.principal);
   token.set(bearer);
   entrance.set({ state: "waiting" });
   identity.set(as);
@@ -45,6 +61,7 @@ export function enter(as: GetIdentityResponse, bearer = ""): void {
 /** Forgets the token and shows the sign-in page. */
 function leave(reason?: string): void {
   const current = ++generation;
+  if (token.value) leftPage.set(location.hash);
   token.set("");
   entrance.set({ state: "sign-in", reason });
   identity.set(undefined);
@@ -54,10 +71,7 @@ function leave(reason?: string): void {
   );
 }
 
-export function signOut(): void {
-  lastScope.set("");
-  leave();
-}
+export const signOut = () => leave();
 
 export async function signIn(bearer: string): Promise<void> {
   const current = ++generation;

@@ -1,14 +1,16 @@
 import { useState } from "preact/hooks";
 import { createKey, deleteRole, grantRole, putRole, revokeKey, revokeRole, rotateKey } from "../api/commands";
-import { roles } from "../api/reads";
-import type { ApiKeyResponse, RoleDefinition, RoleGrant } from "../api/types";
-import { home } from "../auth/rights";
+import { apiKeys, roles } from "../api/reads";
+import type { ApiKey, ApiKeyResponse, RoleDefinition, RoleGrant } from "../api/types";
+import { home, principal } from "../auth/rights";
 import { Copyable } from "../components/Copyable";
 import { Choices } from "../components/Fields";
 import { Notice } from "../components/States";
 import { choices, useForm } from "../hooks/useForm";
+import { useList } from "../hooks/useList";
 import { useQuery } from "../hooks/useQuery";
 import { ChangeDialog } from "./ChangeDialog";
+import { Effects } from "./Effects";
 import { Notes, ResultDialog } from "./Notes";
 
 const useRoles = () => useQuery("roles", roles, { everyMs: 60_000 }).data ?? [];
@@ -60,29 +62,50 @@ export function NewKeyDialog() {
 }
 
 export function RotateKeyDialog({ name }: { name: string }) {
-  const { has, body, times, field, time } = useForm({ expires_at: "", overlap: "" });
+  const { has, body, times, span, time } = useForm({ expires_at: "", overlap: "" });
+  const isOwn = name === principal();
   return (
     <ChangeDialog<ApiKeyResponse>
       title={`Rotate key ${name}`}
       confirm="Rotate"
       done="The key was rotated."
       destructive
-      change={rotateKey(name, { ...times("expires_at"), ...body("overlap") })}
+      change={{ ...rotateKey(name, { ...times("expires_at"), ...body("overlap") }), replacesToken: isOwn }}
       result={showToken}
     >
       <p>
         Its present token stops working {has("overlap") ? "after the overlap" : "at once"}. Its holds and grants stay.
       </p>
+      {isOwn && (
+        <Notice tone="info">
+          You are signed in with this key, and this tab will go on with the new token. If the connection is unreliable,
+          give an overlap: a token whose answer is lost cannot be shown again.
+        </Notice>
+      )}
       <div class="fields">
-        {field("overlap", "Overlap", "such as 1h")}
+        {span("overlap", "Overlap", "such as 1h")}
         {time("expires_at", "Expires (default: as before)")}
       </div>
     </ChangeDialog>
   );
 }
 
+/** The keys that a key made, and those that they made. */
+const descendantsOf = (name: string, keys: ApiKey[]): string[] =>
+  keys
+    .filter((key) => key.created_by === name && key.name !== name)
+    .flatMap((key) => [
+      key.name,
+      ...descendantsOf(
+        key.name,
+        keys.filter((other) => other !== key),
+      ),
+    ]);
+
 export function RevokeKeyDialog({ name }: { name: string }) {
   const { has, check } = useForm({ cascade: "" });
+  const keys = useList("keys", apiKeys, 1000, { everyMs: 60_000 }).data?.items ?? [];
+  const others = has("cascade") ? descendantsOf(name, keys) : [];
   return (
     <ChangeDialog
       title={`Revoke key ${name}`}
@@ -90,6 +113,12 @@ export function RevokeKeyDialog({ name }: { name: string }) {
       done="The key was revoked."
       destructive
       change={revokeKey(name, has("cascade"))}
+      preview={(answer) => (
+        <>
+          <Effects answer={answer} />
+          {others.length > 0 && <p>These keys are revoked with it: {others.join(", ")}.</p>}
+        </>
+      )}
     >
       <p>Its token stops working at once, and its grants are removed. Its holds stay.</p>
       {check("cascade", "Also the keys that it made")}

@@ -11,7 +11,7 @@ import { duration, words } from "../lib/format";
 import { ChangeDialog } from "./ChangeDialog";
 
 const KINDS = Object.entries({
-  utilization: "Utilisation",
+  utilization: "Utilization",
   budget: "Budget or cost",
   grace: "Grace about to end",
   denials: "Denials",
@@ -40,7 +40,8 @@ const fieldsOf = (scope: string, alert?: Alert) => ({
 });
 
 export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) {
-  const { text, body, field, scopeField, select } = useForm(fieldsOf(scope, alert));
+  const { text, body, field, span, amountsOf, scopeField, select } = useForm(fieldsOf(scope, alert));
+  const { amount } = amountsOf(text("resource") || "cost_usd");
   const [chosen, setChosen] = useState(alert?.channels ?? []);
   const within = WINDOWS[text("kind")];
   const counts = text("kind") === "denials";
@@ -80,8 +81,8 @@ export function AlertDialog({ scope, alert }: { scope: string; alert?: Alert }) 
       {!byPercent ? (
         <div class="fields">
           {counts && field("count", "Count", "1")}
-          {within && field("within", "Within", within)}
-          {isBalance && field("count", "Below", "1")}
+          {within && span("within", "Within", within)}
+          {isBalance && amount("count", "Below", "1")}
           {select("severity", "Severity", SEVERITIES)}
         </div>
       ) : (
@@ -125,7 +126,7 @@ function ChannelChoice({
 }
 
 export function SilenceDialog({ alert }: { alert: Alert }) {
-  const { text, field } = useForm({ span: "1h" });
+  const { text, span } = useForm({ span: "1h" });
   return (
     <ChangeDialog
       title={`Silence alert ${alert.name}`}
@@ -135,7 +136,7 @@ export function SilenceDialog({ alert }: { alert: Alert }) {
       hint="Say for how long."
     >
       <p>It does not fire meanwhile. What still holds afterwards fires then.</p>
-      <div class="fields">{field("span", "For", "such as 4h")}</div>
+      <div class="fields">{span("span", "For", "such as 4h")}</div>
     </ChangeDialog>
   );
 }

@@ -7,7 +7,7 @@ import { plural } from "../lib/format";
 import { ChangeDialog } from "./ChangeDialog";
 
 export function BookDialog({ scope, resource }: QuotaName) {
-  const { text, has, body, times, field, scopeField, select, time } = useForm({
+  const { text, has, body, times, field, span, scopeField, select, time } = useForm({
     scope,
     resource,
     amount: "",
@@ -43,7 +43,7 @@ export function BookDialog({ scope, resource }: QuotaName) {
       </div>
       <div class="fields">
         {field("purpose", "Purpose", "Optional")}
-        {field("lapse_after", "Lapses if unused for", "never")}
+        {span("lapse_after", "Lapses if unused for", "never, or such as 30m")}
         {select("repeat", "Repeat", choices(["daily", "weekly"], "never"))}
         {has("repeat") && field("count", "Windows in all", "2 to 366")}
       </div>

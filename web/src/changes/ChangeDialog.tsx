@@ -9,12 +9,14 @@ import { closeDialog, Dialog, openDialog } from "../components/Dialog";
 import { Field } from "../components/Fields";
 import { Loading, Notice } from "../components/States";
 import { toast } from "../components/Toast";
+import { ReportMistake } from "../components/TypedFields";
 import { words } from "../lib/format";
 import { commandLine } from "../lib/shell";
 import { preference, useStore } from "../lib/store";
 import { Effects } from "./Effects";
 import { labelled } from "./labelled";
 import { Notes, notesOf, ResultDialog } from "./Notes";
+import { unchangedInFact, unchangedInPreview, whyUnchanged } from "./unchanged";
 import { usePreview } from "./usePreview";
 import { useSend } from "./useSend";
 
@@ -24,6 +26,8 @@ interface Props<T> {
   title: string;
   confirm: string;
   done: string | ((answer: T) => string);
+  /** Why it changes nothing, if that differs from the usual reason of its command. */
+  unchanged?: string;
   /** Absent while the form is incomplete; `hint` then says what is missing. */
   change?: Change;
   hint?: string;
@@ -57,28 +61,41 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
   // A layout effect: the cleanup of `useEffect` waits for the next paint, and an outcome could arrive before it.
   useLayoutEffect(() => () => void (open.current = false), []);
   const refused = props.change?.inSteps ? "stopped, and any earlier steps stay" : "nothing was changed";
+  const [mistakes, setMistakes] = useState<string[]>([]);
+  const reportMistake = (message: string) => {
+    setMistakes((old) => [...old, message]);
+    return () => setMistakes((old) => old.toSpliced(old.indexOf(message), 1));
+  };
+  const explain = (command: string) => props.unchanged ?? whyUnchanged(command);
+
+  const succeed = async (answer: T) => {
+    if (props.result) return openDialog(props.result(answer));
+    if (props.next && open.current) replaceUrl(props.next);
+    // The last of several steps may find nothing left to do.
+    const unchanged = change?.inSteps ? unchangedInPreview(preview.data) : await unchangedInFact(answer, preview.data);
+    const success = typeof props.done === "string" ? props.done : props.done(answer);
+    const done = unchanged ? `Nothing changed: ${explain(unchanged)}` : success;
+    // A toast is gone too soon for a side effect that the preview did not show.
+    const notes = notesOf(answer).filter((note) => !notesOf(preview.data).includes(note));
+    if (open.current && notes.length > 0)
+      return openDialog(
+        <ResultDialog title={done}>
+          <Notes notes={notes} />
+        </ResultDialog>,
+      );
+    if (open.current) closeDialog();
+    toast([done, ...notes].join(" "));
+  };
   // Following a link closes the dialog, and the outcome must still be told.
-  const { sending, unresolved, submit } = useSend((outcome) => {
-    if (outcome.state === "done") {
-      if (props.result) return openDialog(props.result(outcome.answer as T));
-      const done = typeof props.done === "string" ? props.done : props.done(outcome.answer as T);
-      if (props.next && open.current) replaceUrl(props.next);
-      // A toast is gone too soon for a side effect that the preview did not show.
-      const notes = notesOf(outcome.answer).filter((note) => !notesOf(preview.data).includes(note));
-      if (open.current && notes.length > 0)
-        return openDialog(
-          <ResultDialog title={done}>
-            <Notes notes={notes} />
-          </ResultDialog>,
-        );
-      if (open.current) closeDialog();
-      toast([done, ...notes].join(" "));
-    } else if (open.current) return;
-    else if (outcome.state === "refused") toast(`${props.title}: ${refused}. ${outcome.error.message}`);
+  const { sending, unresolved, submit } = useSend(async (outcome) => {
+    if (outcome.state === "done") await succeed(outcome.answer as T);
+    else if (open.current) return;
+    else if (outcome.state === "refused") toast(`${props.title}: ${refused}. ${labelled(outcome.error, null)}`);
     else toast(`${props.title}: the outcome is unknown. See the events before you try again.`);
   });
-  const change = unresolved ?? props.change;
+  const change = unresolved ?? (mistakes.length > 0 ? undefined : props.change);
   const preview = usePreview<T>(change);
+  const idle = unchangedInPreview(preview.data);
 
   const refusal =
     sending.state === "refused" && JSON.stringify(sending.change) === JSON.stringify(change)
@@ -114,7 +131,7 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
     <Dialog title={props.title} onClose={closeDialog} busy={busy}>
       <form ref={form} class="change" onSubmit={onSubmit}>
         <fieldset disabled={unknown || busy}>
-          {props.children}
+          <ReportMistake.Provider value={reportMistake}>{props.children}</ReportMistake.Provider>
           <div class="fields">
             {props.reason === undefined && (
               <Field label="Reason" placeholder="Optional" value={reason} onChange={setReason} />
@@ -129,9 +146,12 @@ export function ChangeDialog<T = ChangeResponse>(props: Props<T>) {
         <div class="outcome">
           <section class="preview" aria-label="Preview" aria-live="polite">
             <h3>Preview</h3>
-            {!change && <p class="muted">{props.hint}</p>}
+            {!change &&
+              (mistakes[0] ? <Notice tone="warning">{mistakes[0]}</Notice> : <p class="muted">{props.hint}</p>)}
             {preview.loading && <Loading />}
+            {idle && <Notice tone="info">Nothing would change: {explain(idle)}</Notice>}
             {preview.data !== undefined &&
+              !idle &&
               (props.preview ? props.preview(preview.data) : <Effects answer={preview.data as ChangeResponse} />)}
             <Notes notes={notesOf(preview.data)} />
             {preview.error && (

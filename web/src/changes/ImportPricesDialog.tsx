@@ -33,7 +33,7 @@ async function parse(file: File, options: PriceFileOptions, signal: AbortSignal)
 const describe = ({ message, problem }: ApiError) =>
   problem?.status === 413
     ? `It is too large to upload. ${USE_COMMAND}`
-    : message.replace(/^malformed: (content: )?/, "");
+    : message.replace(/^content cannot be imported: /, "");
 
 export function ImportPricesDialog() {
   const [chosen, setChosen] = useState<{ file?: File; turn: number }>({ turn: 0 });
@@ -60,9 +60,10 @@ export function ImportPricesDialog() {
     paused: true,
   });
   const withLine = (message: string) =>
-    message
-      .replace(/\S*prices\[(\d+)\]\.?/, (_, index: string) => `Line ${data?.line_numbers[Number(index)]} `)
-      .replace(" :", ":");
+    message.replace(
+      /\S*prices\[(\d+)\](\.?)/,
+      (_, index: string, dot: string) => `Line ${data?.line_numbers[Number(index)]}${dot && ": "}`,
+    );
   return (
     <ChangeDialog
       title="Import prices"

@@ -8,7 +8,7 @@ import { useQuery } from "../hooks/useQuery";
 import { useResources } from "../hooks/useResources";
 import { quotaId } from "../lib/encoding";
 import { words } from "../lib/format";
-import { describeRaise, nounOf, type Target } from "../lib/increase";
+import { describePresent, describeRaise, nounOf, type Target } from "../lib/increase";
 import { unitOf } from "../lib/money";
 import { ChangeDialog } from "./ChangeDialog";
 
@@ -38,13 +38,14 @@ async function capsOf({ scope, resource }: QuotaName, signal: AbortSignal): Prom
 }
 
 export function AskDialog({ quota, proposed }: { quota: QuotaName; proposed?: SuggestedIncrease }) {
-  const { text, has, body, times, field, select, time, check } = useForm({
+  const { text, has, body, times, field, amountsOf, select, time, check } = useForm({
     target: nameOf(proposed ?? {}),
     amount: proposed?.amount ?? "",
     reason: "",
     until: "",
     lasting: "",
   });
+  const { amount } = amountsOf(quota.resource);
   const caps = useQuery(quota, (signal) => capsOf(quota, signal), { everyMs: 60_000 }).data ?? [];
   const isCapacity = useResources().find(quota.resource)?.kind === "capacity";
   const others = [...caps, ...(isCapacity ? [{ guarantee: true }] : [])];
@@ -77,7 +78,7 @@ export function AskDialog({ quota, proposed }: { quota: QuotaName; proposed?: Su
             "Raise",
             [...targets.keys()].map((name) => [name, name]),
           )}
-        {field("amount", `New ${noun}`, "The total, not the difference")}
+        {amount("amount", `New ${noun}`, "The total, not the difference")}
         {canEnd && !has("lasting") && time("until", "Until (default: as the quota says)")}
       </div>
       <p class="muted">
@@ -94,12 +95,13 @@ export function AskDialog({ quota, proposed }: { quota: QuotaName; proposed?: Su
 const Asked = ({ increase }: { increase: Increase }) => (
   <p>
     {increase.scope} <code>{increase.resource}</code> to {describeRaise(increase, unitOf(increase.resource), increase)}:{" "}
-    <q>{increase.reason}</q>
+    <q>{increase.reason}</q> <span class="muted">{describePresent(increase)}</span>
   </p>
 );
 
 export function ApproveDialog({ increase }: { increase: Increase }) {
-  const { body, times, field, time } = useForm({ amount: "", until: "", reason: "" });
+  const { body, times, field, amountsOf, time } = useForm({ amount: "", until: "", reason: "" });
+  const { amount } = amountsOf(increase.resource);
   return (
     <ChangeDialog
       title={`Approve request ${increase.increase_id}`}
@@ -110,7 +112,7 @@ export function ApproveDialog({ increase }: { increase: Increase }) {
     >
       <Asked increase={increase} />
       <div class="fields">
-        {field("amount", `${words(nounOf(increase))} (default: as asked)`, increase.amount)}
+        {amount("amount", `${words(nounOf(increase))} (default: as asked)`, increase.amount)}
         {!increase.guarantee && time("until", "Until (default: as asked)")}
       </div>
       <div class="fields">{field("reason", "Reason", "Optional, for the asker")}</div>

@@ -1,9 +1,11 @@
 import type { ComponentChildren } from "preact";
 import { closeDialog, Dialog } from "../components/Dialog";
 import { Notice } from "../components/States";
+import { withLocalTimes } from "../lib/format";
 
 /** The side effects that the answer to a change or a dry run names. */
-export const notesOf = (answer: unknown) => (answer as { notes?: string[] } | undefined)?.notes ?? [];
+export const notesOf = (answer: unknown) =>
+  (answer as { notes?: string[] } | undefined)?.notes?.map((note) => withLocalTimes(note)) ?? [];
 
 export function Notes({ notes }: { notes: string[] }) {
   return (

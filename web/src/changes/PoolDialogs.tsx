@@ -9,7 +9,7 @@ export function PriorityDialog({ hold }: { hold: Hold }) {
   const { field, text, has } = useForm({ priority: String(hold.priority) });
   return (
     <ChangeDialog
-      title={`Priority of waiter ${hold.hold_id}`}
+      title={`Priority of pending request ${hold.hold_id}`}
       confirm="Apply"
       done="The priority was changed."
       change={has("priority") ? setPriority(hold.hold_id, text("priority")) : undefined}
@@ -26,13 +26,15 @@ export function ReclaimDialog({ quota }: { quota: QuotaName }) {
   return (
     <ChangeDialog
       title={`Reclaim ${quota.resource} at ${quota.scope}`}
-      confirm="Give notice"
-      done="Any borrowers over the limit have their notice."
+      confirm="Preempt"
+      done="The borrowers over the limit are in their grace period."
       destructive
       change={reclaim(quota)}
       effect={victims}
     >
-      <p>Borrowers are preempted until the use fits the limit. Firm holds stay.</p>
+      <p>
+        Borrowers are preempted, after their grace period, until the usage fits the limit. Non-preemptible holds stay.
+      </p>
     </ChangeDialog>
   );
 }

@@ -5,7 +5,8 @@ import { parentOf } from "../lib/paths";
 import { ChangeDialog } from "./ChangeDialog";
 
 export function OverrideDialog({ quota }: { quota: QuotaName }) {
-  const { text, has, body, times, field, time } = useForm({ limit: "", start: "", end: "", reason: "" });
+  const { text, has, body, times, field, amountsOf, time } = useForm({ limit: "", start: "", end: "", reason: "" });
+  const { amount } = amountsOf(quota.resource);
   const change = overrideQuota(quota, text("limit"), { ...times("start", "end"), ...body("reason") });
   return (
     <ChangeDialog
@@ -17,7 +18,7 @@ export function OverrideDialog({ quota }: { quota: QuotaName }) {
       reason={text("reason")}
     >
       <div class="fields">
-        {field("limit", "Limit", "An amount or unlimited")}
+        {amount("limit", "Limit", "An amount or unlimited")}
         {field("reason", "Reason", "Optional")}
       </div>
       <div class="fields">
@@ -30,20 +31,21 @@ export function OverrideDialog({ quota }: { quota: QuotaName }) {
 
 export function LendDialog({ quota }: { quota: QuotaName }) {
   const prefix = `${parentOf(quota.scope)}/`;
-  const { text, has, times, field, scopeField, time } = useForm({ to: prefix, amount: "", until: "" });
+  const { text, has, times, amountsOf, scopeField, time } = useForm({ to: prefix, amount: "", until: "" });
+  const { amount } = amountsOf(quota.resource);
   const change = transferQuota(quota, text("to"), text("amount"), times("until"));
   return (
     <ChangeDialog
       title={`Lend a part of the limit of ${quota.scope}`}
-      confirm={has("until") ? "Lend" : "Transfer for good"}
+      confirm={has("until") ? "Lend" : "Transfer permanently"}
       done="The limit was transferred."
       change={has("to", "amount") && text("to") !== prefix ? change : undefined}
       hint="Give a sibling scope and an amount. Their parent's quota must allow transfers."
     >
       <div class="fields">
         {scopeField("to", "To scope")}
-        {field("amount", "Amount")}
-        {time("until", "Until (default: for good)")}
+        {amount("amount", "Amount")}
+        {time("until", "Until (default: permanently)")}
       </div>
     </ChangeDialog>
   );

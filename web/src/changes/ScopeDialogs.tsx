@@ -1,13 +1,15 @@
 import { createScope, deleteScope, moveScope, patchLabels, registerResource } from "../api/commands";
-import { scope as readScope } from "../api/reads";
-import type { Scope } from "../api/types";
+import { scope as readScope, tree } from "../api/reads";
+import type { ChangeResponse, Scope } from "../api/types";
 import { scopeHref } from "../app/router";
 import { Notice } from "../components/States";
 import { useForm } from "../hooks/useForm";
+import { useList } from "../hooks/useList";
 import { useQuery } from "../hooks/useQuery";
 import { labelPairs, labelText, parseLabels } from "../lib/labels";
 import { parentOf } from "../lib/paths";
 import { ChangeDialog } from "./ChangeDialog";
+import { Effects } from "./Effects";
 
 const LABELS = "One KEY=VALUE per line";
 
@@ -73,6 +75,23 @@ export function MoveScopeDialog({ path }: { path: string }) {
   );
 }
 
+const MAX_NAMED = 20;
+
+const scopesBelow = ({ would_write }: ChangeResponse) =>
+  would_write.flatMap((event) => event.scope_deleted?.below ?? []);
+
+/** The event has only the numbers of the scopes that go with a deleted one. */
+function Descendants({ path }: { path: string }) {
+  const { data } = useList(path, tree(path, `${path}/`), MAX_NAMED);
+  if (!data) return null;
+  return (
+    <p>
+      Deleted with it: {data.items.map(({ scope }) => scope?.path).join(", ")}
+      {data.more && ", and more"}.
+    </p>
+  );
+}
+
 export function DeleteScopeDialog({ scope: { path, children } }: { scope: Scope }) {
   const { has, check } = useForm({ recursive: "" });
   return (
@@ -83,8 +102,15 @@ export function DeleteScopeDialog({ scope: { path, children } }: { scope: Scope 
       destructive
       change={deleteScope(path, has("recursive"))}
       next={scopeHref(parentOf(path))}
+      effect={scopesBelow}
+      preview={(answer) => (
+        <>
+          <Effects answer={answer} />
+          {scopesBelow(answer).length > 0 && <Descendants path={path} />}
+        </>
+      )}
     >
-      <p>Its quotas and the grants on it are deleted too.</p>
+      <p>The quotas and grants of each deleted scope are deleted too.</p>
       {children > 0 && check("recursive", "Also the scopes below")}
     </ChangeDialog>
   );
@@ -108,7 +134,7 @@ export function NewResourceDialog() {
       <div class="fields">
         {select("kind", "Kind", [
           ["capacity", "Capacity: held, and given back"],
-          ["budget", "Budget: spent for good"],
+          ["budget", "Budget: spent, and not given back"],
         ])}
       </div>
     </ChangeDialog>

@@ -25,6 +25,11 @@ export function TemplateDialog(initial: { scope?: string; template?: string }) {
       effect={({ would_write }: ApplyTemplateResponse) => would_write.map(({ quota_set }) => quota_set)}
       preview={(answer: ApplyTemplateResponse) => <Changes answer={answer} />}
     >
+      <p>
+        This makes a copy of the template's quotas, and later edits of the template do not reach the copy. A scope
+        follows a template as its tier only if a rule assigns it. Applying that same template puts the scope back on its
+        tier.
+      </p>
       <div class="fields">
         <Field isScope label="Scope" placeholder="acme/ml" value={scope} onChange={setScope} />
         <Select label="Template" value={name} onChange={setName} options={choices(all.map(({ name }) => name))} />
@@ -34,7 +39,7 @@ export function TemplateDialog(initial: { scope?: string; template?: string }) {
 }
 
 function Changes({ answer }: { answer: ApplyTemplateResponse }) {
-  if (answer.changed === 0) return <p>The quotas are already as the template says.</p>;
+  if (answer.changed === 0) return <p>The quotas already match the template.</p>;
   return (
     <Table columns={["Resource", "Change"]}>
       {answer.would_write.map(

@@ -15,7 +15,7 @@ function isRefusal({ problem }: ApiError, retry: boolean): boolean {
 }
 
 /** Sends a change. While its outcome is unknown, every further call repeats it under the same idempotency key. */
-export function useSend(onOutcome: (outcome: Outcome) => void) {
+export function useSend(onOutcome: (outcome: Outcome) => Promise<void>) {
   const [sending, setSending] = useState<Sending>({ state: "idle" });
   const unresolved = useRef<Parameters<typeof send> | null>(null);
 
@@ -32,8 +32,9 @@ export function useSend(onOutcome: (outcome: Outcome) => void) {
       if (refused) unresolved.current = null;
       outcome = refused ? { state: "refused", error, change: attempt[0] } : { state: "unknown" };
     }
-    setSending(outcome);
-    onOutcome(outcome);
+    // The dialog stays busy until it has told of a success.
+    if (outcome.state !== "done") setSending(outcome);
+    await onOutcome(outcome);
   };
   return { sending, unresolved: unresolved.current?.[0], submit };
 }

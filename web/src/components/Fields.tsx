@@ -6,7 +6,7 @@ import { ScopeOptions } from "./ScopeOptions";
 
 export type Option = [value: string, text: string];
 
-interface FieldProps {
+export interface FieldProps {
   /** Of the field in the API, so that an error can be given its label. */
   name?: string;
   label: string;

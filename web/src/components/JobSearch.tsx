@@ -13,7 +13,7 @@ export function JobSearch({ name = "" }: { name?: string }) {
       <input
         type="search"
         aria-label="Job name"
-        placeholder="Job name: why was it denied?"
+        placeholder="Job name: what became of it?"
         autocomplete="off"
         spellcheck={false}
         value={typed}

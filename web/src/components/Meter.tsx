@@ -1,3 +1,4 @@
+import type { ComponentChildren } from "preact";
 import { quota as readQuota } from "../api/reads";
 import type { Amount, CapWindow, QuotaSummary, Share } from "../api/types";
 import { useQuery } from "../hooks/useQuery";
@@ -23,6 +24,8 @@ interface Usage {
   utilization?: number;
 }
 
+export const NEARLY_FULL_PERCENT = 80;
+
 /** Above the rounding error of a utilization, as a share. */
 const TOLERANCE = 0.0002;
 
@@ -42,7 +45,8 @@ export function Bar({ usage, label }: { usage: Usage; label: string }) {
   const used = Math.max(Number(usage.used) - before, (limit * utilization) / 100 - held || 0);
   const scale = Math.max(limit, used + held);
   const share = (part: number) => `${scale > 0 ? (part / scale) * 100 : 0}%`;
-  const tone = utilization >= 100 ? "danger" : utilization >= 80 || used + held > soft ? "warning" : "info";
+  const tone =
+    utilization >= 100 ? "danger" : utilization >= NEARLY_FULL_PERCENT || used + held > soft ? "warning" : "info";
   return (
     <span
       class={`bar ${tone}`}
@@ -85,7 +89,7 @@ export function UseOfLimit({ usage }: { usage: Usage }) {
     <small class="use-of-limit">
       <Figure value={sum(used, held)} unit={unit} />{" "}
       {limit === undefined ? (
-        "taken"
+        "used or held"
       ) : (
         <>
           of <Figure value={limit} unit={unit} />
@@ -105,7 +109,13 @@ export function Meter({ usage, label }: { usage: Usage; label: string }) {
   );
 }
 
-export function StatusBadge({ quota }: { quota: QuotaSummary & { cap_windows?: CapWindow[]; read?: QuotaSummary } }) {
+interface StatusProps {
+  quota: QuotaSummary & { cap_windows?: CapWindow[]; read?: QuotaSummary };
+  /** What to show for a quota that still grants requests. */
+  otherwise?: ComponentChildren;
+}
+
+export function StatusBadge({ quota, otherwise = null }: StatusProps) {
   const { status, cap_windows } = quota;
   // Live updates lack `obtainable`, and both figures must be of one revision.
   const { obtainable, utilization = 0 } = quota.read ?? quota;
@@ -119,7 +129,7 @@ export function StatusBadge({ quota }: { quota: QuotaSummary & { cap_windows?: C
   if (status === "exceeded") return <Badge tone="danger">Over limit</Badge>;
   if (cap_windows?.some(({ available }) => Number(available) <= 0)) return <Badge tone="danger">Cap reached</Badge>;
   // Even an idle pool has nothing obtainable once all of it is guaranteed.
-  if (quota.share) return null;
+  if (quota.share) return otherwise;
   // A summary has no caps, so it cannot tell a reached one from an exhausted rate or a limit above.
-  return obtainable === "0" && utilization < 100 ? <Badge tone="warning">No headroom</Badge> : null;
+  return obtainable === "0" && utilization < 100 ? <Badge tone="warning">Nothing available</Badge> : otherwise;
 }

@@ -1,9 +1,9 @@
 import { explainWaiter, queue } from "../api/reads";
 import type { Hold, QuotaName, Waiter } from "../api/types";
 import { may } from "../auth/rights";
-import { CancelDialog } from "../changes/CancelDialog";
 import { PriorityDialog } from "../changes/PoolDialogs";
 import { briefly } from "../events/Explanation";
+import { jobOf } from "../events/kinds";
 import { choicesOf, EARMARKS } from "../events/queue";
 import { useList } from "../hooks/useList";
 import { useQuery } from "../hooks/useQuery";
@@ -11,7 +11,7 @@ import { count, duration, plural, words } from "../lib/format";
 import { unitOf } from "../lib/money";
 import { DialogButton } from "./Dialog";
 import { Figure } from "./Figure";
-import { Preemption } from "./HoldTable";
+import { EndButton, Preemption } from "./HoldTable";
 import { Badge, Card, Table } from "./Layout";
 import { HoldLink, JobLink, QuotaLink } from "./Links";
 import { List } from "./States";
@@ -21,7 +21,7 @@ export function Queue({ filter, hideEmpty }: { filter: QuotaName; hideEmpty?: bo
   const list = useList(filter, queue(filter), 10, { on: ["queue_changed"] });
   if (hideEmpty && !list.data?.items.length) return null;
   return (
-    <Card title="Waiters">
+    <Card title="Pending requests">
       <List query={list} empty="No request is waiting.">
         {(items) => (
           <Table class="stacked" columns={[">Position", "Job", "Asks for", "Waits for", "Since", ""]}>
@@ -37,8 +37,8 @@ function Row({ waiter, hold }: { waiter: Waiter; hold: Hold }) {
   return (
     <tr>
       <td class="number">{count(waiter.position)}</td>
-      <td class="clipped" title={hold.job}>
-        {hold.job && <JobLink job={hold.job} />}
+      <td class="clipped" title={jobOf(hold)}>
+        {jobOf(hold) && <JobLink job={jobOf(hold)} />}
         <div class="muted">
           <HoldLink id={hold.hold_id} />
         </div>
@@ -53,7 +53,7 @@ function Row({ waiter, hold }: { waiter: Waiter; hold: Hold }) {
           )),
         )}
         {Boolean(hold.run_ms) && <div class="muted">for {duration(hold.run_ms)}</div>}
-        {waiter.entitled && <Badge tone="ok">Entitled</Badge>} <Preemption hold={hold} />{" "}
+        {waiter.entitled && <Badge tone="ok">Within its guarantee</Badge>} <Preemption hold={hold} />{" "}
         {hold.overdraft && <Badge>Overdraft</Badge>} {hold.priority !== 0 && <Badge>Priority {hold.priority}</Badge>}
       </td>
       <td class="wide">
@@ -68,25 +68,24 @@ function Row({ waiter, hold }: { waiter: Waiter; hold: Hold }) {
       </td>
       <td class="number">
         {hold.lines.every(({ scope }) => may("quotas", scope)) && (
-          <DialogButton label={`Change the priority of waiter ${hold.hold_id}`} dialog={<PriorityDialog hold={hold} />}>
+          <DialogButton
+            label={`Change the priority of pending request ${hold.hold_id}`}
+            dialog={<PriorityDialog hold={hold} />}
+          >
             Priority
           </DialogButton>
         )}{" "}
-        {hold.lines.every(({ scope }) => may("settle", scope)) && (
-          <DialogButton label={`Cancel waiter ${hold.hold_id}`} dialog={<CancelDialog hold={hold} />}>
-            Cancel
-          </DialogButton>
-        )}
+        <EndButton hold={hold} />
       </td>
     </tr>
   );
 }
 
-function Obstacle({ id }: { id: number }) {
+export function Obstacle({ id }: { id: number }) {
   const { data, error } = useQuery(id, (signal) => explainWaiter(id, signal));
   if (error || !data) return <span class="muted">{error?.message ?? "…"}</span>;
   const victims = data.victims.length + data.victims_omitted;
-  const obstacle = data.obstacle ? briefly(data.obstacle) : "Its turn";
+  const obstacle = data.obstacle ? briefly(data.obstacle) : "It is next in turn";
   return (
     <>
       {victims > 0 ? `The end of ${plural(victims, "preempted hold")}` : obstacle}

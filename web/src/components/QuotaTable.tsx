@@ -20,7 +20,11 @@ export function QuotaTable({ quotas, brief, sort }: Props) {
     <Table
       sort={sort}
       class={brief ? "" : "amounts"}
-      columns={["Quota", "Utilisation", ...(brief ? [] : [">Used", ">Held", ">Limit", ">Available", ">Obtainable"])]}
+      columns={[
+        "Quota",
+        "Utilization",
+        ...(brief ? [] : [">Used", ">Held", ">Limit", ">Available here", ">Available overall"]),
+      ]}
     >
       {quotas.map((quota) => (
         <Row key={quota.id} read={quota} brief={brief} />

@@ -98,11 +98,9 @@ export function List<T>({ query, empty, children }: ListProps<T>) {
   );
 }
 
-const EXCERPT_ROWS = 10;
-
 /** The beginning of a list that came in one answer, and more on request. */
-export function Excerpt<T>({ items, ...list }: { items: T[] } & Omit<ListProps<T>, "query">) {
-  const [wanted, setWanted] = useState(EXCERPT_ROWS);
+export function Excerpt<T>({ items, rows = 10, ...list }: { items: T[]; rows?: number } & Omit<ListProps<T>, "query">) {
+  const [wanted, setWanted] = useState(rows);
   const data = { items: items.slice(0, wanted), more: items.length > wanted };
   return <List {...list} query={{ data, loading: false, grow: () => setWanted(wanted * 3) }} />;
 }

@@ -14,7 +14,7 @@ import type { Labels } from "../lib/labels";
 import { quantity } from "../lib/money";
 import { isWithin } from "../lib/paths";
 import { briefly, Explanation } from "./Explanation";
-import { isDenial, rejectionOf, reservationsOf } from "./kinds";
+import { isDenial, jobOf, rejectionOf, requestsOf } from "./kinds";
 
 /** "8 vcpus, 16 memory_gb at acme/ml" */
 function describeRequest(lines: HoldAmount[]): string {
@@ -23,7 +23,7 @@ function describeRequest(lines: HoldAmount[]): string {
   return [...new Set(lines.map((line) => line.scope))].map((scope) => `${at(scope).join(", ")} at ${scope}`).join("; ");
 }
 
-/** The standing for the denied amount knows which request lifts its obstacles now, if any does. */
+/** The quota status for the denied amount knows which request lifts its obstacles now, if any does. */
 function AskOffer({ blocking, lines, labels }: { blocking: Blocking[]; lines: HoldAmount[]; labels: Labels }) {
   const nearest = blocking
     .map((one) => {
@@ -43,7 +43,7 @@ function AskOffer({ blocking, lines, labels }: { blocking: Blocking[]; lines: Ho
     }),
   };
   const { data } = useQuery([question], async (signal) => question && standing(question, signal), { everyMs: 60_000 });
-  // The standing is that of firm work, but a guarantee would not have helped a borrower.
+  // The quota status is that of non-preemptible work, but a guarantee would not have helped a borrower.
   const needsGuarantee = blocking.some(({ rule }) => rule === "guaranteed");
   const asks = data?.quotas.find(({ blocked }) => blocked)?.asks.filter((ask) => needsGuarantee || !ask.guarantee);
   if (!asks?.length) return null;
@@ -56,14 +56,15 @@ function AskOffer({ blocking, lines, labels }: { blocking: Blocking[]; lines: Ho
 
 export function Denial({ event }: { event: Event }) {
   const rejection = rejectionOf(event);
-  const reservations = reservationsOf(event);
-  const only = reservations.length === 1 ? reservations[0] : event.command?.consume;
+  const requests = requestsOf(event);
+  const only = requests.length === 1 ? requests[0] : undefined;
+  const job = only && jobOf(only);
   const who = only?.consumer || event.actor || event.principal;
   return (
     <article class="denial">
       <header>
         <p>
-          <strong>{only?.job ? <JobLink job={only.job} /> : only ? "A request" : event.rejected?.command}</strong>
+          <strong>{job ? <JobLink job={job} /> : only ? "A request" : event.rejected?.command}</strong>
           {who && <span class="muted"> ({who})</span>}
           {only ? ` asked for ${describeRequest(only.lines)}` : " was rejected"}
         </p>
@@ -79,9 +80,9 @@ export function Denial({ event }: { event: Event }) {
   );
 }
 
-/** Whether a rejected reservation would be granted now. */
+/** Whether a rejected request would be granted now. */
 export function Recheck({ event }: { event: Event }) {
-  const [request, ...others] = reservationsOf(event);
+  const [request, ...others] = requestsOf(event);
   const mayCheck = request?.lines.every(({ scope }) => may("check", scope));
   const { data, error } = useQuery(
     event.revision,

@@ -3,7 +3,7 @@ import { href } from "../app/router";
 import { hasAuth } from "../auth/rights";
 import { Badge, Table } from "../components/Layout";
 import { Ago } from "../components/Time";
-import { onBehalfOf } from "./access";
+import { Author } from "./Author";
 import { labelOf } from "./kinds";
 import { Summary } from "./Summary";
 
@@ -31,9 +31,8 @@ export function EventTable({ events }: { events: Event[] }) {
                 <div class="muted">“{event.reason}”</div>
               )}
             </td>
-            <td class="clipped muted" title={event.principal || event.actor}>
-              {hasAuth() ? event.principal || "–" : event.actor}
-              {hasAuth() && onBehalfOf(event) && <div title={event.actor}>on behalf of {event.actor}</div>}
+            <td class="clipped muted">
+              <Author event={event} />
             </td>
           </tr>
         );

@@ -18,10 +18,10 @@ const RULES: Record<Exclude<Rule, "hidden">, [name: string, why?: string]> = {
   cap: ["cap"],
   label_cap: ["label cap"],
   rate: ["rate's burst", "Used stands for the tokens that were missing from its bucket."],
-  booked: ["limit", "Bookings need the room while the hold would live."],
-  guaranteed: ["firm room", "The rest is guaranteed to others."],
-  lending_limit: ["room", "The rest is guaranteed to others, who do not lend it."],
-  earmarked: ["room", "The rest is earmarked for a waiter."],
+  booked: ["limit", "Bookings need the capacity while the hold would live."],
+  guaranteed: ["non-preemptible capacity", "The rest is guaranteed to others."],
+  lending_limit: ["available capacity", "The rest is guaranteed to others, who do not lend it."],
+  earmarked: ["available capacity", "The rest is set aside for a pending request."],
 };
 
 /** Above the person's subtree, a guarantee is named without its figures. */
@@ -33,13 +33,13 @@ const REMARKS: Partial<Record<Rule, string>> = {
   label_cap: " (label cap)",
   guaranteed: " (guaranteed to others)",
   lending_limit: " (not lent)",
-  earmarked: " (earmarked for a waiter)",
+  earmarked: " (set aside for a pending request)",
 };
 
 /** Why a command was rejected, with everything that stood in its way. */
 export function Explanation({ rejection, at }: { rejection: Rejection; at?: Time }) {
   if (rejection.denied) {
-    // Beside an obstacle that stays, no other may promise room.
+    // Beside an obstacle that stays, no other may promise that the request will fit.
     const canWait = !rejection.denied.blocking.some(isHopeless);
     return (
       <>
@@ -113,7 +113,7 @@ function Hidden({ blocking, children }: Props) {
   return (
     <div class="obstacle">
       <p>
-        <QuotaLink quota={blocking} /> had <strong class="nowrap">no room</strong>
+        <QuotaLink quota={blocking} /> had <strong class="nowrap">too little available</strong>
       </p>
       <p class="muted">This limit is above your scopes, so its figures are not shown. {children}</p>
     </div>
@@ -139,7 +139,7 @@ function Outlook({ blocking: { rule, held, fits_at, waiting_can_help }, at }: { 
         {needsExpiry ? ", if no hold is renewed." : "."}
       </>
     );
-  return <>Room was expected {roughDuration(Math.max(Date.parse(fits_at) - Date.parse(at), 1000), 2)} later.</>;
+  return <>It was expected to fit {roughDuration(Math.max(Date.parse(fits_at) - Date.parse(at), 1000), 2)} later.</>;
 }
 
 /** A stored rejection has its times in epoch milliseconds. */
@@ -151,13 +151,15 @@ export function briefly(rejection: Rejection): string {
   const name = (quota: QuotaName | undefined) => `${quota?.scope ?? ""} ${quota?.resource ?? ""}`;
   const { denied, locked, malformed, ttl_too_long: ttl } = rejection;
   const lack = (blocking: Blocking) =>
-    (isHidden(blocking) ? "without room" : `short by ${figure(blocking.shortfall, unitOf(blocking.resource))}`) +
+    (isHidden(blocking)
+      ? "has too little available"
+      : `short by ${figure(blocking.shortfall, unitOf(blocking.resource))}`) +
     (REMARKS[blocking.rule ?? "hard_limit"] ?? "");
   if (denied) return denied.blocking.map((blocking) => `${name(blocking)} ${lack(blocking)}`).join("; ");
   if (locked) return locked.locks.map(({ quota, lock }) => `${name(quota)} locked: ${lock?.reason ?? ""}`).join("; ");
   if (rejection.unbookable)
-    return `No room to book at ${rejection.unbookable.conflicts.map(({ quota }) => name(quota)).join(", ")}`;
-  if (malformed) return `${malformed.field}: ${withDates(malformed.field, malformed.problem)}`;
+    return `Too little capacity to book at ${rejection.unbookable.conflicts.map(({ quota }) => name(quota)).join(", ")}`;
+  if (malformed) return `${malformed.field} ${withDates(malformed.field, malformed.problem)}`;
   if (ttl)
     return `A TTL of ${duration(ttl.asked_ms)} is over the ${duration(ttl.maximum_ms)} that ${name(ttl.quota)} allows`;
   if (rejection.unknown_scopes) return `No such scope: ${rejection.unknown_scopes.scopes.join(", ")}`;

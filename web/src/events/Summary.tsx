@@ -10,7 +10,7 @@ import { describePolicy } from "../lib/policy";
 import { describeAccess } from "./access";
 import { describeAutomation } from "./automation";
 import { briefly } from "./Explanation";
-import { describeLine, rejectionOf, reservationsOf, returned } from "./kinds";
+import { describeLine, jobOf, rejectionOf, requestsOf, returned } from "./kinds";
 import { describeQueueChange } from "./queue";
 
 const scopesOf = (lines: { scope: string }[]) => (
@@ -21,7 +21,7 @@ const scopesOf = (lines: { scope: string }[]) => (
 export function Summary({ event }: { event: Event }) {
   const rejection = rejectionOf(event);
   if (rejection) {
-    const job = reservationsOf(event)[0]?.job;
+    const job = requestsOf(event).map(jobOf)[0];
     return (
       <>
         {job ? <JobLink job={job} /> : event.rejected?.command}: {briefly(rejection)}
@@ -29,17 +29,16 @@ export function Summary({ event }: { event: Event }) {
     );
   }
   if (event.reserved) {
-    const { hold_id, job, lines, forced, preemptible, lasting, defer_cost, overdraft, lease, queued_at } =
-      event.reserved;
+    const { hold_id, lines, forced, preemptible, lasting, defer_cost, overdraft, lease, queued_at } = event.reserved;
     return (
       <>
-        <Owner id={hold_id} job={job} />: {lines.map(describeLine).join(", ")}{" "}
+        <Owner id={hold_id} job={jobOf(event.reserved)} />: {lines.map(describeLine).join(", ")}{" "}
         <span class="muted">
           at {scopesOf(lines)}
           {forced && ", forced"}
           {preemptible && ", preemptible"}
           {lease && ", a lease"}
-          {lasting && ", lasting"}
+          {lasting && ", without expiry"}
           {defer_cost && ", cost deferred"}
           {overdraft && ", overdraft"}
           {queued_at && ", from the queue"}
@@ -58,9 +57,14 @@ export function Summary({ event }: { event: Event }) {
     );
   }
   if (event.consumed) {
-    const { lines } = event.consumed;
+    const { lines, origin } = event.consumed;
     return (
       <>
+        {origin?.job && (
+          <>
+            <JobLink job={origin.job} />:{" "}
+          </>
+        )}
         {lines.map(describeLine).join(", ")} <span class="muted">at {scopesOf(lines)}</span>
       </>
     );
@@ -94,7 +98,7 @@ export function Summary({ event }: { event: Event }) {
   if (queued)
     return (
       <>
-        <Owner id={queued.hold_id} job={queued.origin?.job} />: {describeQueueChange(event)}
+        <Owner id={queued.hold_id} job={queued.origin?.job || event.queued?.name} />: {describeQueueChange(event)}
       </>
     );
 
@@ -181,12 +185,15 @@ function subjectOf(event: Event): string | undefined {
     if (kind.endsWith("archive")) return `${kind.replace("_", " ")} through revision ${count(backup_revision ?? 0)}`;
     return `${kind.replace("_node", "")}: node ${String(node_id)}${unconfirmed ? ", unconfirmed" : ""}`;
   }
+  if (event.scope_deleted) {
+    const { path, below } = event.scope_deleted;
+    return below.length > 0 ? `${path}, and ${plural(below.length, "scope")} below it` : path;
+  }
   if (event.events_compacted) return `through revision ${count(event.events_compacted.through_revision)}`;
   if (event.cluster_upgraded) return `to version ${event.cluster_upgraded.version}`;
   return (
     event.invoices_disabled?.scope ??
     event.queue_scanned?.scope ??
-    event.scope_deleted?.path ??
     event.resource_registered?.resource?.name ??
     event.resource_deleted?.resource ??
     event.unchanged?.command
@@ -223,9 +230,12 @@ function quotaDetail(event: Event): string | undefined {
   const increase = event.increase_changed?.increase;
   if (increase) {
     const raise = describeRaise(increase.approved ?? increase, unit, increase);
-    return `${nounOf(increase) === "limit" ? "limit " : ""}${raise} (${increase.outcome || increase.reason})`;
+    const approver = increase.approved && `, approved by ${increase.decided_by || "the policy"}`;
+    return `${nounOf(increase) === "limit" ? "limit " : ""}${raise} (${increase.outcome || increase.reason})${approver ?? ""}`;
   }
-  const credit = event.credit_added ?? event.credit_activated ?? event.credit_lapsed ?? event.credit_voided;
+  const ended = event.credit_lapsed ?? event.credit_voided;
+  if (ended) return `the rest of ${nameOf(ended)}, which was issued as ${exactFigure(ended.amount, unit)}`;
+  const credit = event.credit_added ?? event.credit_activated;
   if (credit) return `${nameOf(credit)} of ${exactFigure(credit.amount, unit)}${until(credit.until)}`;
   const { credit_prolonged: prolonged, credit_reduced: reduced } = event;
   if (prolonged) return nameOf(prolonged) + (until(prolonged.until) || " never expires");
@@ -235,7 +245,7 @@ function quotaDetail(event: Event): string | undefined {
   const transfer = event.quota_transferred;
   const lender = event.touched.find(({ scope_id }) => scope_id === transfer?.from?.scope_id)?.scope ?? "another scope";
   if (transfer)
-    return `${exactFigure(transfer.amount, unit)} from ${lender}, ${until(transfer.until).trim() || "for good"}`;
+    return `${exactFigure(transfer.amount, unit)} from ${lender}, ${until(transfer.until).trim() || "permanently"}`;
   if (event.clock_ended) return `the ${event.clock_ended.clock ?? ""} time is up`;
   if (event.override_switched) {
     return `override ${event.override_switched.active ? "began" : "ended"}, limit ${exactFigure(event.override_switched.limit, unit)}`;

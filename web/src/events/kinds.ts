@@ -1,4 +1,4 @@
-import type { DenialCount, Event, HoldLine, Rejection } from "../api/types.ts";
+import type { DenialCount, Event, HoldLine, QuotaRequest, Rejection } from "../api/types.ts";
 import type { Tone } from "../components/Layout.tsx";
 import { SEVERITY_TONES } from "../lib/automation.ts";
 import { quotaId } from "../lib/encoding.ts";
@@ -41,9 +41,12 @@ export function isDenial(event: Event): boolean {
 /** The node's filter for denials. "locked" also matches quota_locked, hence isDenial. */
 export const DENIAL_KINDS = ["denied", "locked"];
 
-/** The reservations that an event was asked for. */
-export const reservationsOf = (event: Event) =>
-  (event.batch?.commands ?? [event.command]).flatMap((command) => command?.reserve ?? []);
+/** The reservations and spends that an event was asked for. */
+export const requestsOf = (event: Event): QuotaRequest[] =>
+  (event.batch?.commands ?? [event.command]).flatMap((command) => command?.reserve ?? command?.consume ?? []);
+
+/** The text by which a request or a hold is looked up. */
+export const jobOf = ({ job, name }: { job: string; name?: string }) => job || (name ?? "");
 
 export function labelOf(event: Event): [text: string, tone: Tone] {
   if (event.rejected) return isDenial(event) ? ["Denied", "danger"] : ["Rejected", "warning"];
@@ -53,7 +56,8 @@ export function labelOf(event: Event): [text: string, tone: Tone] {
   if (event.alert_resolved) return ["Alert resolved", "ok"];
   if (event.queued) return ["Queued", "info"];
   if (event.preempted) return [event.preempted.cause === "run_time" ? "Ending" : "Preempted", "warning"];
-  if (event.notice_withdrawn) return ["Notice withdrawn", "ok"];
+  if (event.earmarked) return ["Capacity set aside", "neutral"];
+  if (event.notice_withdrawn) return ["Preemption withdrawn", "ok"];
   if (event.preemption_overdue) return ["Overdue", "danger"];
   const state = event.increase_changed?.increase?.state;
   if (state) return [`Increase ${state === "open" ? "asked" : state}`, STATE_TONES[state]];

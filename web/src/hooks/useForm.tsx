@@ -1,5 +1,7 @@
 import { useState } from "preact/hooks";
 import { Check, Field, Lines, type Option, Select } from "../components/Fields";
+import { AmountField, DurationField } from "../components/TypedFields";
+import { unitOf } from "../lib/money";
 
 /** Fields that hold text. The node parses it, and says what is wrong. */
 export function useForm<Name extends string>(initial: Record<Name, string>) {
@@ -26,6 +28,18 @@ export function formOf<Name extends string>(values: Record<Name, string>, set: (
     field: (name: Name, label: string, placeholder = "") => (
       <Field label={label} placeholder={placeholder} {...bind(name)} />
     ),
+    span: (name: Name, label: string, placeholder: string) => (
+      <DurationField label={label} placeholder={placeholder} {...bind(name)} />
+    ),
+    /** The makers of fields for amounts of a resource. */
+    amountsOf: (resource: string) => ({
+      amount: (name: Name, label: string, placeholder = "") => (
+        <AmountField unit={unitOf(resource)} label={label} placeholder={placeholder} {...bind(name)} />
+      ),
+      amountLines: (name: Name, label: string, placeholder: string) => (
+        <AmountField isList unit={unitOf(resource)} label={label} placeholder={placeholder} {...bind(name)} />
+      ),
+    }),
     scopeField: (name: Name, label: string, placeholder = "") => (
       <Field isScope label={label} placeholder={placeholder} {...bind(name)} />
     ),

@@ -24,6 +24,12 @@ export function base64Url(bytes: Uint8Array): string {
 
 export const quotaId = (scope: string, resource: string) => base64Url(new TextEncoder().encode(`${scope}:${resource}`));
 
+/** The resource in the id of a quota, which must be well-formed. */
+export function resourceIn(id: string): string {
+  const bytes = Uint8Array.from(atob(id.replaceAll("-", "+").replaceAll("_", "/")), (byte) => byte.charCodeAt(0));
+  return new TextDecoder().decode(bytes).replace(/^.*:/s, "");
+}
+
 /** crypto.randomUUID needs a secure context, which plain HTTP is not. */
 export function idempotencyKey(): string {
   const bytes = crypto.getRandomValues(new Uint8Array(16));

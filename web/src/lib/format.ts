@@ -49,6 +49,10 @@ export function bytes(value: number): string {
 export const dateTime = (time: string | number) =>
   new Date(time).toLocaleString(undefined, { dateStyle: "medium", timeStyle: "long" });
 
+/** The node's sentences have their times in UTC. */
+export const withLocalTimes = (text: string, format = dateTime) =>
+  text.replace(/(?<![\w"])\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => format(time));
+
 /** "quota_set" gives "Quota set". */
 export const words = (name: string) => name.charAt(0).toUpperCase() + name.slice(1).replaceAll("_", " ");
 

@@ -28,6 +28,12 @@ export const figure = (value: string | undefined, unit: string | undefined) =>
 export const exactFigure = (value: string | undefined, unit: string) =>
   value && isMoney(unit) ? value.replace(/^\d+(\.\d+)?(?=\/|$)/, (number) => exactMoney(number)) : amount(value);
 
+/** "$1,250/day $5/hour" gives "1250/day 5/hour". The value of a label, after "=", stays as it is. */
+export const withoutDollars = (text: string) =>
+  text.replace(/(?<!\S)(?<!=.*)\$ ?(\d{1,3}(?:,\d{3})+(?!\d))?/g, (_, grouped = "") =>
+    String(grouped).replaceAll(",", ""),
+  );
+
 /** The unit beside a figure: money has its sign instead. */
 export const unitText = (unit: string) => (isMoney(unit) ? "" : unit);
 

@@ -38,8 +38,8 @@ export function AccessPage() {
         </>
       ) : (
         <Notice tone="warning">
-          <strong>Authentication is off:</strong> anyone who reaches this cluster may change it. To turn it on for good,
-          run <code>quorate auth init</code>, and sign in with the token that it prints.
+          <strong>Authentication is off:</strong> anyone who reaches this cluster may change it. To turn it on
+          permanently, run <code>quorate auth init</code>, and sign in with the token that it prints.
         </Notice>
       )}
     </>

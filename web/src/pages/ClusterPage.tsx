@@ -56,7 +56,9 @@ function Nodes({ nodes }: { nodes: NodeStatus[] }) {
   const leader = nodes.filter(({ role }) => role === "leader").sort((a, b) => b.term - a.term)[0];
   const voters = nodes.filter(({ voter }) => voter);
   const reachable = voters.filter(({ role }) => role !== "unreachable").length;
-  const quorum = reachable * 2 > voters.length;
+  // This node may reach voters that cannot reach each other.
+  const isLost = leader ? leader.quorum_lost : nodes.some(({ quorum_lost }) => quorum_lost);
+  const quorum = reachable * 2 > voters.length && !isLost;
   const newest = Math.max(0, ...nodes.map(({ revision }) => revision));
   const hasTls = nodes.some((node) => node.certificate_expires_at);
   const columns = ["Node", "Role", "Address", ">Term", ">Revision", ">Lag", ">Disk free", ">Last backup", ">Release"];
@@ -65,7 +67,7 @@ function Nodes({ nodes }: { nodes: NodeStatus[] }) {
     <>
       {!quorum && (
         <Notice tone="danger">
-          <strong>No quorum.</strong> Nothing is decided until a majority of the voters is reachable.
+          <strong>No quorum.</strong> Nothing is decided until a majority of the voters can reach each other.
         </Notice>
       )}
       {nodes.flatMap(problemsOf).map((problem) => (

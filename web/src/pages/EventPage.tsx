@@ -4,6 +4,7 @@ import type { Route } from "../app/router";
 import { Badge, Card, Facts, PageHeader } from "../components/Layout";
 import { Empty, Loaded } from "../components/States";
 import { onBehalfOf } from "../events/access";
+import { Author } from "../events/Author";
 import { Denial, Recheck } from "../events/Denials";
 import { labelOf } from "../events/kinds";
 import { Summary } from "../events/Summary";
@@ -40,6 +41,7 @@ function Details({ event }: { event: Event }) {
         <Facts
           facts={[
             ["Log time", event.log_time && dateTime(event.log_time)],
+            ["Caused by", !event.request_id && <Author event={event} />],
             ["Principal", event.principal],
             ["Credential", event.credential],
             ["Groups", event.groups.join(", ")],

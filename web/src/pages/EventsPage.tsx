@@ -1,4 +1,5 @@
 import { useState } from "preact/hooks";
+import type { Event } from "../api/types";
 import { href, param, route, setParams } from "../app/router";
 import { hasAuth } from "../auth/rights";
 import { Filter, ResourceFilter, Select } from "../components/Fields";
@@ -9,10 +10,14 @@ import { EventTable } from "../events/EventTable";
 import { DENIAL_KINDS, isDenial } from "../events/kinds";
 import { useEvents } from "../hooks/useList";
 
+/** Of the events of a request for more, only its approval and the end of its raise change a limit. */
+const changesPolicy = ({ increase_changed }: Event) =>
+  !increase_changed || Boolean(increase_changed.increase?.approved);
+
 /** Any other `kind` in a link goes to the node as it is. */
-const GROUPS = new Map<string, { title: string; kinds: string[] }>([
+const GROUPS = new Map<string, { title: string; kinds: string[]; keep?: (event: Event) => boolean }>([
   ["", { title: "All events", kinds: [] }],
-  ["denied", { title: "Denials", kinds: DENIAL_KINDS }],
+  ["denied", { title: "Denials", kinds: DENIAL_KINDS, keep: isDenial }],
   ["rejected", { title: "All rejections", kinds: ["rejected"] }],
   [
     "holds",
@@ -46,7 +51,10 @@ const GROUPS = new Map<string, { title: string; kinds: string[] }>([
         "template_put",
         "template_applied",
         "limit_scaled",
+        "increase_changed",
+        "quota_reset",
       ],
+      keep: changesPolicy,
     },
   ],
   [
@@ -104,7 +112,7 @@ export function EventsPage() {
     kinds: GROUPS.get(kind)?.kinds ?? [kind],
   };
   const events = useEvents(filter, filter, 50, {
-    keep: kind === "denied" ? isDenial : undefined,
+    keep: GROUPS.get(kind)?.keep,
     everyMs: 1000,
     paused,
   });

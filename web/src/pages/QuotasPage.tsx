@@ -33,12 +33,12 @@ export function QuotasPage() {
   const pager = status ? byPath({ ...filter, status: status === "all" ? "" : status }) : fullest(filter);
   const sort = sortOf<QuotaSummary>({
     Quota: byName,
-    Utilisation: ({ utilization }) => utilization,
+    Utilization: ({ utilization }) => utilization,
     Used: ({ used }) => Number(used),
     Held: ({ held }) => Number(held),
     Limit: ({ limit }) => Number(limit),
-    Available: ({ available }) => Number(available),
-    Obtainable: ({ obtainable }) => Number(obtainable),
+    "Available here": ({ available }) => Number(available),
+    "Available overall": ({ obtainable }) => Number(obtainable),
   });
   const list = useList([filter, status], pager, 50, { sort, on: ["quota_changed"] });
   const shown = STATUSES.find(([value]) => value === status)?.[1] ?? "Quotas";
@@ -73,13 +73,13 @@ export function QuotasPage() {
   );
 }
 
-/** The quotas that have no utilisation, and so no place among the fullest. */
+/** The quotas that have no utilization, and so no place among the fullest. */
 function Unranked({ filter }: { filter: QuotaName }) {
   const keep = ({ utilization }: QuotaSummary) => utilization === undefined;
   const list = useList(filter, byPath(filter), 20, { keep, requests: 2, everyMs: 60_000 });
   if (list.data?.items.length === 0 && !list.data.more) return null;
   return (
-    <Card title="Rates, and other quotas without a utilisation">
+    <Card title="Rates, and other quotas without a utilization">
       <List query={list} empty="">
         {(items) => <QuotaTable quotas={items} />}
       </List>

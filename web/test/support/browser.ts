@@ -52,7 +52,7 @@ export async function watchedPage(
   });
   if (process.env.QUORATE_WEB_DIST) {
     // Chromium cannot tell that an intercepted page is local, and would ask before it opens a socket to its own node.
-    await context.grantPermissions(["local-network-access"], { origin });
+    await context.grantPermissions(["local-network-access"]);
     await context.route(
       (url) => !foreign(url) && /^\/(assets\/[\w.]+|standing)?$/.test(url.pathname),
       async (route) => {

@@ -1,16 +1,30 @@
 import assert from "node:assert/strict";
 import { type ChildProcess, execFile, spawn } from "node:child_process";
 import { once } from "node:events";
-import { mkdtempSync, rmSync, writeFileSync } from "node:fs";
+import { mkdtempSync, readFileSync, rmSync, writeFileSync } from "node:fs";
+import { type AddressInfo, createServer } from "node:net";
 import { tmpdir } from "node:os";
 import { join } from "node:path";
 import { createInterface } from "node:readline";
 import { setTimeout as sleep } from "node:timers/promises";
+import { getCACertificates, setDefaultCACertificates } from "node:tls";
 import { promisify } from "node:util";
 
 const running = new Set<Node>();
 process.on("exit", () => running.forEach((node) => node.abandon()));
 for (const signal of ["SIGINT", "SIGTERM"]) process.on(signal, () => process.exit(1));
+
+export interface Certificate {
+  certificate: string;
+  key: string;
+  ca: string;
+}
+
+async function freeAddress(): Promise<string> {
+  await using server = createServer().listen(0, "127.0.0.1");
+  await once(server, "listening");
+  return `127.0.0.1:${(server.address() as AddressInfo).port}`;
+}
 
 /** A `quorate dev` on free ports, with a data directory of its own. */
 export class Node {
@@ -21,6 +35,7 @@ export class Node {
   private log = "";
   private clientAddress = "127.0.0.1:0";
   private httpAddress = "127.0.0.1:0";
+  private scheme = "http";
 
   /** Sent with each `call`. */
   token = "";
@@ -32,7 +47,7 @@ export class Node {
   }
 
   get origin(): string {
-    return `http://${this.httpAddress}`;
+    return `${this.scheme}://${this.httpAddress}`;
   }
 
   private launch(args: string[]) {
@@ -73,15 +88,50 @@ export class Node {
   /** Goes on as a `quorate start` with these sections, because `quorate dev` reads no configuration. */
   async restartWith(sections: string): Promise<void> {
     await this.kill();
+    await this.startConfigured(1, "127.0.0.1:0", sections, "/ready");
+  }
+
+  /** Goes on with TLS, under a certificate from `issueCertificate`. From then on `shell` cannot reach it. */
+  async restartWithTls({ certificate, key, ca }: Certificate, sections: string): Promise<void> {
+    setDefaultCACertificates([...getCACertificates(), readFileSync(ca, "utf8")]);
+    this.scheme = "https";
+    await this.restartWith(`[tls]\ncertificate = "${certificate}"\nkey = "${key}"\nca = "${ca}"\n${sections}`);
+  }
+
+  /** The files of a certificate for this node and for 127.0.0.1. */
+  async issueCertificate(): Promise<Certificate> {
+    const out = join(this.directory, "tls");
+    await this.shell(`quorate cluster new --name quorate-dev --nodes 127.0.0.1 -o ${out}`);
+    return { certificate: join(out, "node1/node.pem"), key: join(out, "node1/node.key"), ca: join(out, "ca.pem") };
+  }
+
+  /** Replaces the ledgers of running nodes by that of one cluster, at the same addresses. */
+  static async formCluster(...nodes: [Node, ...Node[]]): Promise<void> {
+    const peers = await Promise.all(nodes.map(freeAddress));
+    const members = nodes.map(
+      ({ clientAddress }, index) =>
+        `[[members]]\nnode_id = ${index + 1}\nclient_address = "${clientAddress}"\npeer_address = "${peers[index]}"`,
+    );
+    const restart = async (node: Node, index: number) => {
+      await node.kill();
+      rmSync(join(node.directory, "data"), { recursive: true });
+      await node.startConfigured(index + 1, peers[index] ?? "", members.join("\n"), "/health");
+    };
+    await Promise.all(nodes.map(restart));
+    await nodes[0].shell("quorate cluster init");
+  }
+
+  /** Returns once the path `probe` succeeds. */
+  private async startConfigured(id: number, peer: string, sections: string, probe: string): Promise<void> {
     const file = join(this.directory, "node.toml");
-    const listen = { client: this.clientAddress, peer: "127.0.0.1:0", http: this.httpAddress };
+    const listen = { client: this.clientAddress, peer, http: this.httpAddress };
     const ports = Object.entries(listen).map(([name, address]) => `${name}.listen = "${address}"`);
     writeFileSync(
       file,
-      ['cluster = "quorate-dev"', "node_id = 1", "disk.reserve_bytes = 0", ...ports, sections].join("\n"),
+      ['cluster = "quorate-dev"', `node_id = ${id}`, "disk.reserve_bytes = 0", ...ports, sections].join("\n"),
     );
     const child = this.launch(["start", "--config", file]);
-    while (!(await fetch(`${this.origin}/ready`).catch(() => undefined))?.ok) {
+    while (!(await fetch(this.origin + probe).catch(() => undefined))?.ok) {
       assert(child.exitCode === null && !child.signalCode, `quorate start ended before it was ready:\n${this.log}`);
       await sleep(50);
     }

@@ -1,9 +1,12 @@
 import { generateKeyPairSync } from "node:crypto";
 import { once } from "node:events";
+import { readFileSync } from "node:fs";
 import { createServer, type IncomingMessage, type ServerResponse } from "node:http";
+import { createServer as createTlsServer } from "node:https";
 import type { AddressInfo } from "node:net";
 import { text } from "node:stream/consumers";
 import Provider from "oidc-provider";
+import type { Certificate } from "./node.ts";
 
 // The provider's own pages load a font from another host.
 const LOGIN = `<!doctype html><link rel="icon" href="data:,"><form method="post">
@@ -13,10 +16,11 @@ const LOGIN = `<!doctype html><link rel="icon" href="data:,"><form method="post"
 const groupsOf = (user: string) => (user === "busy" ? { hasgroups: true } : { groups: ["ml"] });
 
 /** A real OpenID provider on loopback, with the dashboard as a public client. */
-export async function startProvider(dashboard: string) {
-  const server = createServer().listen(0, "127.0.0.1");
+export async function startProvider(dashboard: string, tls?: Certificate) {
+  const secure = tls && createTlsServer({ cert: readFileSync(tls.certificate), key: readFileSync(tls.key) });
+  const server = (secure ?? createServer()).listen(0, "127.0.0.1");
   await once(server, "listening");
-  const issuer = `http://127.0.0.1:${(server.address() as AddressInfo).port}`;
+  const issuer = `${tls ? "https" : "http"}://127.0.0.1:${(server.address() as AddressInfo).port}`;
   const key = generateKeyPairSync("rsa", { modulusLength: 2048 }).privateKey.export({ format: "jwk" });
   const provider = new Provider(issuer, {
     clients: [{ client_id: "dashboard", token_endpoint_auth_method: "none", redirect_uris: [`${dashboard}/`] }],
@@ -44,7 +48,7 @@ export async function startProvider(dashboard: string) {
 
   const serve = provider.callback();
   const state = { issuer, down: false, [Symbol.asyncDispose]: stop };
-  server.on("request", (request, response) => {
+  server.on("request", (request: IncomingMessage, response: ServerResponse) => {
     if (state.down) response.writeHead(503).end();
     else void (request.url?.startsWith("/interaction/") ? interact : serve)(request, response);
   });

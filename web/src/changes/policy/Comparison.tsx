@@ -5,14 +5,18 @@ import { Meter } from "../../components/Meter";
 import { Notice } from "../../components/States";
 import { summarize } from "../../hooks/useLive";
 import { words } from "../../lib/format";
+import { describeRaise } from "../../lib/increase";
 import { exactFigure, figure, unitText } from "../../lib/money";
 import { lastingLimit, settings } from "../../lib/policy";
 
 export function Comparison({ before, after }: { before: Quota; after: Quota }) {
+  const hasEffective = [before, after].some(
+    ({ effective_limit, limit }) => effective_limit && effective_limit !== limit,
+  );
   const rowsOf = (quota: Quota): [string, string][] => [
     ...settings(quota, quota.unit),
     ["limit after loans", lastingLimit(quota)],
-    ["effective limit", quota.effective_limit === quota.limit ? "" : exactFigure(quota.effective_limit, quota.unit)],
+    ["effective limit", hasEffective ? exactFigure(quota.effective_limit ?? quota.limit, quota.unit) : ""],
   ];
   const old = new Map(rowsOf(before));
   // Usage has moved on since `before` was read, so both bars take it from the dry run.
@@ -37,7 +41,7 @@ export function Comparison({ before, after }: { before: Quota; after: Quota }) {
             </tr>
           ))}
         <tr>
-          <th scope="row">Utilisation</th>
+          <th scope="row">Utilization</th>
           <td>
             <Meter usage={present} label="Before" />
           </td>
@@ -52,10 +56,15 @@ export function Comparison({ before, after }: { before: Quota; after: Quota }) {
           {after.obtainable !== after.available && (
             <>
               {" "}
-              Obtainable, by all limits on its path: <Obtainable quota={after} />.
+              Under all limits on its path: <Obtainable quota={after} />.
             </>
           )}
         </p>
+      )}
+      {before.raised && (
+        <Notice tone={after.raised ? "info" : "warning"}>
+          The approved raise to {describeRaise(before.raised, before.unit, {})} {after.raised ? "stays" : "would end"}.
+        </Notice>
       )}
       {(after.utilization ?? 0) > 100 && (
         <Notice tone="warning">

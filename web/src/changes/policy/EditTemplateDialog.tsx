@@ -92,7 +92,7 @@ export function EditTemplateDialog({ template }: { template?: Template }) {
               Remove
             </button>
           </header>
-          <PolicyFields form={formOf(texts, edit(resource))} kind={resources.find(resource)?.kind} />
+          <PolicyFields form={formOf(texts, edit(resource))} resource={resources.find(resource)} />
         </fieldset>
       ))}
       <div class="fields">

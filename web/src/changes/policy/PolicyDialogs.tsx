@@ -37,7 +37,7 @@ export function NewQuotaDialog({ scope, resource = "" }: { scope: string; resour
           A {chosen.kind}, in {chosen.unit}
         </p>
       )}
-      <PolicyFields form={policy} kind={chosen?.kind} />
+      <PolicyFields form={policy} resource={chosen} />
     </ChangeDialog>
   );
 }
@@ -49,9 +49,9 @@ export function PolicyDialog({ quota }: { quota: Quota }) {
   const before = textsOf(base);
   const form = formOf({ ...before, ...edits }, (name, value) => setEdits((old) => ({ ...old, [name]: value })));
   const patch = patchOf(form.values, before);
-  const kind = useResources().find(quota.resource)?.kind;
+  const resource = useResources().find(quota.resource);
   const rules = useQuery(quota.scope, (signal) => assignment(quota.scope, signal), { everyMs: 60_000 }).data;
-  const source = rules?.quotas.find(({ resource }) => resource === quota.resource)?.source;
+  const source = rules?.quotas.find((assigned) => assigned.resource === quota.resource)?.source;
   const isAssigned = source !== undefined && source !== "manual";
   return (
     <ChangeDialog<Quota>
@@ -83,7 +83,7 @@ export function PolicyDialog({ quota }: { quota: Quota }) {
           {!base.autoscale.shadow && ", and may move again"}.
         </Notice>
       )}
-      <PolicyFields form={form} kind={kind} />
+      <PolicyFields form={form} resource={resource} />
     </ChangeDialog>
   );
 }

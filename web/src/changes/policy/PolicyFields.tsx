@@ -9,29 +9,35 @@ import { AUTOSCALE_DEFAULTS as AUTO, type PolicyField, textsOf } from "../../lib
 const options = (...names: string[]) => names.map((name): Option => [name, words(name)]);
 const UNSET = textsOf();
 
-/** Every field of a policy. `kind` hides those that the resource cannot have. */
-export function PolicyFields({ form, kind }: { form: Form<PolicyField>; kind: Resource["kind"] }) {
-  const { field, lines, select, check, text } = form;
+/** Every field of a policy. Those that the resource cannot have are hidden. */
+export function PolicyFields({ form, resource }: { form: Form<PolicyField>; resource?: Resource }) {
+  const { field, span, select, check, text } = form;
+  const { amount, amountLines } = form.amountsOf(resource?.name ?? "");
+  const kind = resource?.kind;
   const uses = (...names: PolicyField[]) => names.some((name) => text(name) !== UNSET[name]);
   const hasPeriod = uses("period", "caps", "label_caps", "anchor", "tz", "rollover", "carry_overage");
   const hasShare = uses("guarantee", "lend", "weight", "notice", "min_run", "max_run", "half_life", "shared_priority");
   return (
     <>
-      <div class="fields">{field("limit", "Limit", "An amount, unlimited or inherit")}</div>
+      <div class="fields">{amount("limit", "Limit", "An amount, unlimited or inherit")}</div>
       <div class="fields">
-        {field("soft", "Soft limit", "none")}
-        {field("grace", "Grace", "such as 4h")}
-        {field("burst", "Burst", "none")}
-        {field("max_burst", "Longest burst", "such as 5m")}
+        {amount("soft", "Soft limit", "none")}
+        {span("grace", "Grace", "such as 4h")}
+        {amount("burst", "Burst", "none")}
+        {span("max_burst", "Longest burst", "such as 5m")}
       </div>
       {(kind !== "capacity" || hasPeriod) && (
         <Section title="Period and caps" isUsed={hasPeriod}>
           {field("period", "Period", "such as month")}
-          {field("caps", "Caps", "20/day 5/hour")}
-          {field("rollover", "Rollover up to", "none")}
+          {amount("caps", "Caps", "20/day 5/hour")}
+          {amount("rollover", "Rollover up to", "none")}
           {field("tz", "Time zone", "UTC")}
           {field("anchor", "Anchor", "such as 2026-01-15")}
-          {lines("label_caps", "Label caps", "One per line, such as 5/month,model_group=large or 2/day,session=*")}
+          {amountLines(
+            "label_caps",
+            "Label caps",
+            "One per line, such as 5/month,model_group=large or 2/day,session=*",
+          )}
           {check("carry_overage", "Carry overage into the next period")}
         </Section>
       )}
@@ -40,32 +46,32 @@ export function PolicyFields({ form, kind }: { form: Form<PolicyField>; kind: Re
           {field("guarantee", "Guarantee", "none")}
           {field("lend", "Lending limit", "all")}
           {field("weight", "Weight", "1")}
-          {field("notice", "Notice", "inherited")}
-          {field("min_run", "Minimum run", "only on a pool")}
-          {field("max_run", "Longest run", "none")}
-          {field("half_life", "Half-life", "inherited")}
+          {span("notice", "Preemption grace period", "inherited")}
+          {span("min_run", "Minimum run", "only on a pool")}
+          {span("max_run", "Longest time limit", "none")}
+          {span("half_life", "Half-life", "inherited")}
           {check("shared_priority", "Share priority across the scopes below")}
         </Section>
       )}
       <Section title="Rate limit" isUsed={uses("rate", "rate_burst", "rate_refund", "count_denials")}>
-        {field("rate", "Rate", "such as 100/1s")}
-        {field("rate_burst", "Bucket size", "the rate's amount")}
+        {amount("rate", "Rate", "such as 100/1s")}
+        {amount("rate_burst", "Bucket size", "the rate's amount")}
         {check("rate_refund", "Refund unused tokens")}
         {check("count_denials", "Count denials instead of recording each")}
       </Section>
       <Section title="Autoscaling" isUsed={uses("autoscale.min", "autoscale.max")}>
-        {field("autoscale.min", "Minimum", "off")}
-        {field("autoscale.max", "Maximum", "off")}
+        {amount("autoscale.min", "Minimum", "off")}
+        {amount("autoscale.max", "Maximum", "off")}
         {field("autoscale.up_percent", "Up at %", AUTO.up_percent)}
         {field("autoscale.down_percent", "Down below %", AUTO.down_percent)}
-        {field("autoscale.for", "Sustained for", AUTO.for)}
-        {field("autoscale.step", "Step", AUTO.step)}
-        {field("autoscale.cooldown", "Cool-down", AUTO.cooldown)}
+        {span("autoscale.for", "Sustained for", AUTO.for)}
+        {amount("autoscale.step", "Step", AUTO.step)}
+        {span("autoscale.cooldown", "Cool-down", AUTO.cooldown)}
         {check("autoscale.shadow", "Only record its decisions")}
       </Section>
       <Section title="Requests for more" isUsed={uses("auto_approve.up_to")}>
-        {field("auto_approve.up_to", "Approve at once up to", "off")}
-        {uses("auto_approve.up_to") && field("auto_approve.for", "For at most", "such as 7d")}
+        {amount("auto_approve.up_to", "Approve at once up to", "off")}
+        {uses("auto_approve.up_to") && span("auto_approve.for", "For at most", "such as 7d")}
       </Section>
       <Section
         title="Enforcement and holds"
@@ -74,8 +80,8 @@ export function PolicyFields({ form, kind }: { form: Form<PolicyField>; kind: Re
         {select("enforcement", "Enforcement", options("enforce", "warn", "shadow", "off"))}
         {select("on_reduce", "On reduce", options("freeze", "refuse", "drain"))}
         {field("overcommit", "Overcommit", "1")}
-        {field("default_ttl", "Default TTL", "none")}
-        {field("max_ttl", "Longest TTL", "none")}
+        {span("default_ttl", "Default TTL", "none")}
+        {span("max_ttl", "Longest TTL", "none")}
         {check("allow_transfer", "Allow transfers between the scopes below")}
       </Section>
     </>

@@ -5,7 +5,7 @@ import { param, setParams } from "../../app/router";
 import { Columns } from "../../components/Columns";
 import { Field, Filter, type Option, ScopeFilter, Select } from "../../components/Fields";
 import { Figure, Money } from "../../components/Figure";
-import { Card, PageHeader, Stat, Table } from "../../components/Layout";
+import { Badge, Card, PageHeader, Stat, Table } from "../../components/Layout";
 import { Path } from "../../components/Links";
 import { sameViewOf, useRoots } from "../../components/Roots";
 import { Empty, Loaded } from "../../components/States";
@@ -124,7 +124,7 @@ function Report({ scope, group, span }: { scope: string; group: string; span: Ra
                     row={row}
                     usage={usage}
                     total={total}
-                    isLink={group === "scope" && row.group !== scope}
+                    isLink={group === "scope" && row.group !== scope && !row.former}
                   />
                 ))}
               </Table>
@@ -158,7 +158,8 @@ function Row({ row, usage, total, isLink }: { row: CostRow; usage: UsageColumn[]
           </a>
         ) : (
           row.group || "(none)"
-        )}
+        )}{" "}
+        {row.former && <Badge>Moved or deleted</Badge>}
       </td>
       <td class="number">
         <Money value={row.cost} />

@@ -3,7 +3,7 @@ import type { Price } from "../../api/types";
 import { param } from "../../app/router";
 import { may } from "../../auth/rights";
 import { ImportPricesDialog } from "../../changes/ImportPricesDialog";
-import { MarkupDialog, PriceDialog } from "../../changes/MoneyDialogs";
+import { MarkupDialog, PriceDialog } from "../../changes/PriceDialogs";
 import { DialogButton } from "../../components/Dialog";
 import { Filter } from "../../components/Fields";
 import { Badge, Card, Table } from "../../components/Layout";

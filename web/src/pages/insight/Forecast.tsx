@@ -24,7 +24,7 @@ export function Forecast({ name }: { name: QuotaName }) {
             <>
               <p class="padded">
                 <Verdict quota={quota} /> {figure(quota.taken, quota.unit)}
-                {quota.limit && ` of ${figure(quota.limit, quota.unit)}`} {unitText(quota.unit)} taken.
+                {quota.limit && ` of ${figure(quota.limit, quota.unit)}`} {unitText(quota.unit)} used or held.
                 {quota.period_ends_at && ` The period ends ${dayAndTime(quota.period_ends_at)}.`}
               </p>
               <Warnings warnings={quota.warnings} />
@@ -60,7 +60,7 @@ export function RunningOut({ outlook }: { outlook: GetForecastResponse }) {
       <Warnings warnings={outlook.warnings} />
       <Excerpt items={outlook.forecasts} empty="There is no quota to forecast.">
         {(items) => (
-          <Table class="stacked" columns={["Quota", "Outlook", "At the earliest", ">Taken", ">Limit"]}>
+          <Table class="stacked" columns={["Quota", "Outlook", "At the earliest", ">Used or held", ">Limit"]}>
             {items.map((quota) => (
               <tr key={`${quota.scope}:${quota.resource}`}>
                 <td>

@@ -26,7 +26,7 @@ export function Recommendations({ recommendations }: { recommendations: Recommen
 function Advice({ advice }: { advice: Recommendation }) {
   const { kind, summary, evidence, plan, hold_ids } = advice;
   // A raise has no plan if a pool's capacity or a limit above must grow first.
-  const label = kind === "raise_limit" && !plan ? "Needs more room" : words(kind ?? "");
+  const label = kind === "raise_limit" && !plan ? "Needs more capacity" : words(kind ?? "");
   return (
     <article class="advice">
       <header class="actions">

@@ -5,15 +5,17 @@ import type { GetWhatIfResponse, QuotaName } from "../../api/types";
 import { href } from "../../app/router";
 import { Card, Table } from "../../components/Layout";
 import { Excerpt, Loaded, Notice, Warnings } from "../../components/States";
-import { useForm } from "../../hooks/useForm";
+import { choices, useForm } from "../../hooks/useForm";
 import type { Query } from "../../hooks/useQuery";
+import { useResources } from "../../hooks/useResources";
 import { count, plural } from "../../lib/format";
 import { exactFigure, unitOf } from "../../lib/money";
 import { days } from "./view";
 
 /** A replay is costly, so it runs once for each press of the button and is never refreshed. */
 export function WhatIf({ initial }: { initial: QuotaName }) {
-  const { text, field, scopeField } = useForm({ ...initial, limit: "" });
+  const { text, amountsOf, scopeField, select } = useForm({ ...initial, limit: "" });
+  const resources = useResources().names();
   const [run, setRun] = useState<Query<GetWhatIfResponse> & { trial: Trial }>();
   const [leaving] = useState(() => new AbortController());
   useEffect(() => () => leaving.abort(), []);
@@ -33,8 +35,8 @@ export function WhatIf({ initial }: { initial: QuotaName }) {
       </p>
       <form class="fields padded" onSubmit={onSubmit}>
         {scopeField("scope", "Scope")}
-        {field("resource", "Resource", "such as vcpus")}
-        {field("limit", "Limit", "An amount or unlimited")}
+        {select("resource", "Resource", choices(resources))}
+        {amountsOf(text("resource")).amount("limit", "Limit", "An amount or unlimited")}
         <button type="submit" disabled={run?.loading || Object.values(trial).includes("")}>
           Replay
         </button>

@@ -1,5 +1,5 @@
 import { denialsOfADay, overview } from "../../api/reads";
-import type { ResourceTotal } from "../../api/types";
+import type { GetOverviewResponse, ResourceTotal } from "../../api/types";
 import { href } from "../../app/router";
 import { may } from "../../auth/rights";
 import { filteredScope, SubtreePicker } from "../../components/Fields";
@@ -16,8 +16,8 @@ import { useEvents } from "../../hooks/useList";
 import { useFollow } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
 import { count } from "../../lib/format";
-import { Attention } from "./Attention";
-import { MostDenied } from "./MostDenied";
+import { Digests } from "./Digests";
+import { NeedsAttention } from "./NeedsAttention";
 import { Trends } from "./Trends";
 
 const ROWS = 8;
@@ -25,10 +25,7 @@ const ROWS = 8;
 export function OverviewPage() {
   const scope = filteredScope("view");
   const totals = useQuery(scope, (signal) => overview(scope, signal), { on: ["quota_changed", "usage_updated"] });
-  // The node scans a day of counts for each answer.
-  const denied = useQuery(scope, (signal) => denialsOfADay(scope, signal), { everyMs: 15_000 });
   useFollow(totals.data && scope);
-  const denialsHref = may("events", scope) ? href("events", { scope, kind: "denied" }) : undefined;
   return (
     <>
       <PageHeader title="Overview" above={scope && <Breadcrumbs scope={scope} />}>
@@ -36,61 +33,58 @@ export function OverviewPage() {
         <JobSearch />
       </PageHeader>
       <Loaded query={totals}>
-        {({ scopes, quotas, locked, exceeded, fullest, resources, revision }) =>
-          scopes === 0 ? (
-            <FirstSteps />
-          ) : (
-            <>
-              <div class="stats">
-                <Stat label="Scopes" value={count(scopes)} href={href("tree", { scope })} />
-                <Stat label="Quotas" value={count(quotas)} href={href("quotas", { scope })} />
-                <Stat
-                  label="Over limit"
-                  value={count(exceeded)}
-                  tone={exceeded > 0 ? "danger" : undefined}
-                  href={href("quotas", { scope, status: "exceeded" })}
-                />
-                <Stat
-                  label="Locked"
-                  value={count(locked)}
-                  tone={locked > 0 ? "warning" : undefined}
-                  href={href("quotas", { scope, status: "locked" })}
-                />
-                <Stat
-                  label="Quotas with denials"
-                  value={
-                    denied.data
-                      ? count(byQuota(denied.data.denials).length) + (denied.data.omitted > 0 ? "+" : "")
-                      : "–"
-                  }
-                  unit="in 24 h"
-                  href={denialsHref}
-                />
-              </div>
-              <Attention scope={scope} />
-              <div class="columns">
-                <Trends scope={scope} totals={resources} />
-                <Card title="Fullest quotas" aside={<a href={href("quotas", { scope })}>All quotas</a>}>
-                  {fullest.length > 0 ? (
-                    <QuotaTable brief quotas={fullest.slice(0, ROWS).map((quota) => ({ ...quota, revision }))} />
-                  ) : (
-                    <Empty>No quota has an amount as its limit.</Empty>
-                  )}
-                </Card>
-                {denialsHref && <LatestDenials scope={scope} all={denialsHref} />}
-                <Card title="Most denied" aside={<span class="muted">Last 24 hours</span>}>
-                  <Loaded query={denied}>
-                    {({ denials }) => <MostDenied counts={byQuota(denials).slice(0, ROWS)} />}
-                  </Loaded>
-                </Card>
-                <Card title="Resources">
-                  <Totals scope={scope} totals={resources} />
-                </Card>
-              </div>
-            </>
-          )
-        }
+        {(found) => (found.scopes === 0 ? <FirstSteps /> : <Subtree scope={scope} overview={found} />)}
       </Loaded>
+    </>
+  );
+}
+
+function Subtree({ scope, overview }: { scope: string; overview: GetOverviewResponse }) {
+  const { scopes, quotas, locked, exceeded, fullest, resources, revision } = overview;
+  // The node scans a day of counts for each answer.
+  const denied = useQuery(scope, (signal) => denialsOfADay(scope, signal), { everyMs: 15_000 });
+  const counts = denied.data && byQuota(denied.data.denials);
+  const denialsHref = may("events", scope) ? href("events", { scope, kind: "denied" }) : undefined;
+  return (
+    <>
+      <NeedsAttention scope={scope} overview={overview} denied={{ ...denied, data: counts }} />
+      <Digests scope={scope} />
+      <div class="columns">
+        <Trends scope={scope} totals={resources} />
+        <Card title="Fullest quotas">
+          {fullest.length > 0 ? (
+            <QuotaTable brief quotas={fullest.slice(0, ROWS).map((quota) => ({ ...quota, revision }))} />
+          ) : (
+            <Empty>No quota has an amount as its limit.</Empty>
+          )}
+        </Card>
+        {denialsHref && <LatestDenials scope={scope} all={denialsHref} />}
+        <Card title="Resources">
+          <Totals scope={scope} totals={resources} />
+        </Card>
+        <div class="stats">
+          <Stat label="Scopes" value={count(scopes)} href={href("tree", { scope })} />
+          <Stat label="Quotas" value={count(quotas)} href={href("quotas", { scope })} />
+          <Stat
+            label="Over limit"
+            value={count(exceeded)}
+            tone={exceeded > 0 ? "danger" : undefined}
+            href={href("quotas", { scope, status: "exceeded" })}
+          />
+          <Stat
+            label="Locked"
+            value={count(locked)}
+            tone={locked > 0 ? "warning" : undefined}
+            href={href("quotas", { scope, status: "locked" })}
+          />
+          <Stat
+            label="Quotas with denials"
+            value={counts ? count(counts.length) + (denied.data?.omitted ? "+" : "") : "–"}
+            unit="in 24 h"
+            href={denialsHref}
+          />
+        </div>
+      </div>
     </>
   );
 }
@@ -107,7 +101,7 @@ function LatestDenials({ scope, all }: { scope: string; all: string }) {
 function Totals({ scope, totals }: { scope: string; totals: ResourceTotal[] }) {
   if (totals.length === 0) return <Empty>No resource is counted here.</Empty>;
   return (
-    <Table columns={["Resource", "Utilisation"]}>
+    <Table columns={["Resource", "Utilization"]}>
       {totals.map((total) => (
         <tr key={total.resource}>
           <td class="wide">

@@ -86,7 +86,7 @@ function Series({ name: { scope, resource }, range, picker }: { name: QuotaName;
     });
   };
   const query = useQuery([scope, resource, kind, range], load, { everyMs: 30_000 });
-  const measure = kind === "budget" ? `Used or held per ${range.period}` : `Average use per ${range.period}`;
+  const measure = kind === "budget" ? `Used or held per ${range.period}` : `Average used or held per ${range.period}`;
   return (
     <>
       <div class="caption muted">
@@ -102,7 +102,7 @@ function Series({ name: { scope, resource }, range, picker }: { name: QuotaName;
 
 /** From the cost report, since the usage series counts the estimates that are held. */
 function Spend({ scope, range, picker }: { scope: string; range: Range; picker: VNode }) {
-  // Late use and refunds change periods that have ended, so each is read every time.
+  // Backdated usage and refunds change periods that have ended, so each is read every time.
   const column = async (start: number, signal: AbortSignal): Promise<Column> => {
     const total = await spend(scope, start, start + range.step, signal);
     return { label: labelOf(start, range), value: Number(total), text: exactMoney(total) };

@@ -1,9 +1,9 @@
 import type { Quota } from "../../api/types";
 import { may, mayChangeQuotas } from "../../auth/rights";
 import { BookDialog } from "../../changes/BookingDialogs";
+import { AddCreditDialog } from "../../changes/CreditDialogs";
 import { AskDialog } from "../../changes/IncreaseDialogs";
 import { LockDialog, UnlockDialog } from "../../changes/LockDialogs";
-import { AddCreditDialog } from "../../changes/MoneyDialogs";
 import { DeleteQuotaDialog, PolicyDialog } from "../../changes/policy/PolicyDialogs";
 import { ReclaimDialog } from "../../changes/PoolDialogs";
 import { LendDialog, OverrideDialog } from "../../changes/ScheduleDialogs";

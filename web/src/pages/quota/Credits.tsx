@@ -1,7 +1,7 @@
 import { credits } from "../../api/reads";
 import type { CreditBalance, QuotaName } from "../../api/types";
 import { may } from "../../auth/rights";
-import { ExtendCreditDialog, VoidCreditDialog, VoidDiscountDialog } from "../../changes/MoneyDialogs";
+import { ExtendCreditDialog, VoidCreditDialog, VoidDiscountDialog } from "../../changes/CreditDialogs";
 import { DialogButton } from "../../components/Dialog";
 import { Figure } from "../../components/Figure";
 import { Badge, Card, Table } from "../../components/Layout";
@@ -11,7 +11,8 @@ import { dateTime, words } from "../../lib/format";
 import { parentOf } from "../../lib/paths";
 
 const FIGURES = ["issued", "spent", "pinned", "left", "lapsed", "voided"] as const;
-const COLUMNS = ["Name", "Kind", "State", ">Priority", ...FIGURES.map((figure) => `>${words(figure)}`), "Expiry", ""];
+const HEADINGS = FIGURES.map((figure) => (figure === "pinned" ? ">Reserved" : `>${words(figure)}`));
+const COLUMNS = ["Name", "Kind", "State", ">Priority", ...HEADINGS, "Expiry", ""];
 
 export function Credits({ name, sum, unit }: { name: QuotaName; sum: CreditBalance; unit: string }) {
   const list = useList(name, credits(name), 10, { on: ["quota_changed", "usage_updated"] });
@@ -52,10 +53,10 @@ export function Credits({ name, sum, unit }: { name: QuotaName; sum: CreditBalan
                     <DialogButton dialog={<ExtendCreditDialog quota={name} name={credit.name} />}>Extend</DialogButton>
                   )}{" "}
                   {mayChange && (credit.state === "pending" || Number(credit.left) > 0) && (
-                    <DialogButton dialog={<VoidCreditDialog quota={name} name={credit.name} />}>Void</DialogButton>
+                    <DialogButton dialog={<VoidCreditDialog credit={credit} />}>Void</DialogButton>
                   )}
                   {mayChange && credit.kind === "discount" && Number(credit.spent) > 0 && (
-                    <DialogButton dialog={<VoidDiscountDialog budget={name} name={credit.name} />}>Void</DialogButton>
+                    <DialogButton dialog={<VoidDiscountDialog discount={credit} />}>Void</DialogButton>
                   )}
                 </td>
               </tr>

@@ -8,7 +8,8 @@ import { amount, words } from "../../lib/format";
 import { notice } from "../../lib/policy";
 
 const FIGURES = ["guaranteed", "borrowed", "average_borrowed", "idle", "preemptible", "earmarked"] as const;
-const COLUMNS = ["Scope", "Use of the guarantee", ...FIGURES.map((figure) => `>${words(figure)}`)];
+const HEADINGS = FIGURES.map((figure) => (figure === "earmarked" ? ">Set aside" : `>${words(figure)}`));
+const COLUMNS = ["Scope", "Use of the guarantee", ...HEADINGS];
 
 const extent = ({ guaranteed, borrowed }: Share) => Number(guaranteed) + Number(borrowed);
 
@@ -20,7 +21,7 @@ export function Pool({ quota, share }: { quota: Quota; share: Share }) {
     on: ["usage_updated", "quota_changed", "queue_changed"],
   });
   return (
-    <Card title="Pool" aside={<span class="muted">Notice {notice(share.notice_ms)}</span>}>
+    <Card title="Pool" aside={<span class="muted">Preemption grace period {notice(share.notice_ms)}</span>}>
       <Loaded query={list}>
         {({ items }) => (
           <Table class="stacked" columns={COLUMNS}>
@@ -45,7 +46,7 @@ function Row({ quota: { scope, resource, share }, whole }: { quota: QuotaSummary
       </td>
       <td class="wide">
         <span class="bar share info" aria-hidden="true">
-          <span class="used" title="In use" style={width(Number(share.guaranteed) - Number(share.idle))} />
+          <span class="used" title="Used or held" style={width(Number(share.guaranteed) - Number(share.idle))} />
           <span class="idle" title="Idle" style={width(share.idle)} />
           <span class="borrowed" title="Borrowed" style={width(share.borrowed)} />
         </span>

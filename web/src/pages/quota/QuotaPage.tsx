@@ -1,6 +1,6 @@
 import { quota as readQuota } from "../../api/reads";
 import type { Quota } from "../../api/types";
-import { href, type Route } from "../../app/router";
+import { href, quotaHref, type Route } from "../../app/router";
 import { may } from "../../auth/rights";
 import { Figure, Obtainable } from "../../components/Figure";
 import { Badge, PageHeader, Stat } from "../../components/Layout";
@@ -8,8 +8,10 @@ import { Breadcrumbs } from "../../components/Links";
 import { Bar, StatusBadge } from "../../components/Meter";
 import { Queue } from "../../components/Queue";
 import { Loaded, Notice } from "../../components/States";
+import { Whereabouts } from "../../events/Whereabouts";
 import { summarize, useFollow, useLiveUsage } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
+import { resourceIn } from "../../lib/encoding";
 import { percent } from "../../lib/format";
 import { exactFigure, unitText } from "../../lib/money";
 import { Actions } from "./Actions";
@@ -31,6 +33,7 @@ export function QuotaPage({ route }: { route: Route }) {
   return (
     <>
       {!query.data && <PageHeader title="Quota" above={<Breadcrumbs scope="" />} />}
+      <Whereabouts error={query.error} hrefAt={(scope) => quotaHref(scope, resourceIn(route.argument))} />
       <Loaded query={query}>{(quota) => <Details quota={quota} />}</Loaded>
     </>
   );
@@ -80,10 +83,10 @@ function Details({ quota }: { quota: Quota }) {
       <Raised quota={quota} />
       <div class="stats">
         <div class="stat">
-          <span class="muted">Utilisation{quota.credits?.paid_before && " since top-up"}</span>
+          <span class="muted">Utilization{quota.credits?.paid_before && " since top-up"}</span>
           <span class="meter">
             <strong>{percent(usage.utilization)}</strong>
-            {usage.limit !== undefined && <Bar usage={usage} label="Utilisation" />}
+            {usage.limit !== undefined && <Bar usage={usage} label="Utilization" />}
           </span>
         </div>
         {stat("Used", usage.used)}
@@ -99,9 +102,13 @@ function Details({ quota }: { quota: Quota }) {
         {usage.limit === undefined && quota.rate ? (
           <Stat label="Rate" value={exactFigure(quota.rate, quota.unit)} />
         ) : (
-          stat("Available", usage.available)
+          stat("Available here", usage.available)
         )}
-        <Stat label="Obtainable" value={<Obtainable quota={quota} />} unit={quota.obtainable && unitText(quota.unit)} />
+        <Stat
+          label="Available overall"
+          value={<Obtainable quota={quota} />}
+          unit={quota.obtainable && unitText(quota.unit)}
+        />
       </div>
       {quota.share && <Pool quota={quota} share={quota.share} />}
       <Queue filter={name} hideEmpty={!quota.share} />

@@ -10,10 +10,13 @@ import { exactFigure } from "../../lib/money";
 export function Raised({ quota }: { quota: Quota }) {
   const { raised, scope, resource, limit, unit } = quota;
   if (!raised) return null;
+  const isOfSoftLimit = Number(raised.amount) < Number(quota.effective_limit) && Boolean(quota.soft);
   return (
     <Notice tone="info">
-      <strong>Raised to {describeRaise(raised, unit, {})}</strong> by{" "}
-      <a href={href("requests", { scope, resource })}>request {raised.increase_id}</a>. The policy's limit is{" "}
+      <strong>
+        {isOfSoftLimit ? "Soft limit raised" : "Raised"} to {describeRaise(raised, unit, {})}
+      </strong>{" "}
+      by <a href={href("requests", { scope, resource })}>request {raised.increase_id}</a>. The policy's limit is{" "}
       {exactFigure(limit, unit)}.{" "}
       {mayChangeQuotas(scope) && (
         <DialogButton dialog={<CancelScheduleDialog quota={quota} id={raised.increase_id} name="raise" />}>

@@ -80,7 +80,7 @@ export function LimitsAbove({ name }: Props) {
     <Card title="Limits above">
       <Loaded query={query}>
         {() => (
-          <Table columns={["Scope", "Utilisation"]}>
+          <Table columns={["Scope", "Utilization"]}>
             {data.map((quota) => (
               <tr key={quota.id}>
                 <td class="name">

@@ -7,7 +7,7 @@ import { Badge } from "../../components/Layout";
 import { QuotaLink } from "../../components/Links";
 import { Ago } from "../../components/Time";
 import { words } from "../../lib/format";
-import { describeRaise, STATE_TONES } from "../../lib/increase";
+import { describePresent, describeRaise, STATE_TONES } from "../../lib/increase";
 import { unitOf } from "../../lib/money";
 import { parentOf } from "../../lib/paths";
 
@@ -29,6 +29,7 @@ export function IncreaseEntry({ increase, children }: { increase: Increase; chil
       <p>
         <q>{increase.reason}</q>
       </p>
+      {state === "open" && <p>{describePresent(increase)}</p>}
       <p class="muted">
         Request {increase.increase_id}
         {approved && ` for ${describeRaise(increase, unit, increase)}`}, asked{asked_by && ` by ${asked_by}`}{" "}

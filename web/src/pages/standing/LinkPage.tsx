@@ -18,7 +18,7 @@ export function LinkPage() {
         <Linked token={token} onRefused={() => setRefused(token)} />
       ) : (
         <>
-          <PageHeader title="Your standing" />
+          <PageHeader title="Your quota status" />
           <Notice tone="danger">This link has expired or is incomplete. Get a new one where you got this one.</Notice>
         </>
       )}
@@ -35,7 +35,7 @@ function Linked({ token, onRefused }: { token: string; onRefused: () => void }) 
   if (isRefused) return null;
   return (
     <>
-      <PageHeader title="Your standing" subtitle={query.data?.scope} />
+      <PageHeader title="Your quota status" subtitle={query.data?.scope} />
       <Loaded query={query}>
         {(standing) => (
           <>

@@ -4,7 +4,7 @@ import { Figure } from "../../components/Figure";
 import { Badge, Card, Facts } from "../../components/Layout";
 import { Bar } from "../../components/Meter";
 import { In } from "../../components/Time";
-import { dayAndTime } from "../../lib/format";
+import { dayAndTime, withLocalTimes } from "../../lib/format";
 import { money, unitText } from "../../lib/money";
 
 interface Props {
@@ -16,9 +16,9 @@ interface Props {
 
 /** The node's sentences, with money as money and times in the reader's zone. */
 const localized = (text: string) =>
-  text
-    .replace(/(?<= )(\d+(?:\.\d+)?) cost_usd(?=[ ,]|\.?$|\. )/g, (_, value: string) => money(value))
-    .replace(/(?<= )\d{4}-\d\d-\d\dT[\d:.]+Z/g, (time) => dayAndTime(time));
+  withLocalTimes(text, dayAndTime).replace(/(?<= )(\d+(?:\.\d+)?) cost_usd(?=[ ,]|\.?$|\. )/g, (_, value: string) =>
+    money(value),
+  );
 
 /** The standing for one resource. The node computes every figure and the advice. */
 export function QuotaCard({ quota, unitOf, children }: Props) {
@@ -41,7 +41,7 @@ export function QuotaCard({ quota, unitOf, children }: Props) {
       </ul>
       <Facts
         facts={[
-          ["Taken", show(quota.used)],
+          ["Used or held", show(quota.used)],
           ["Guaranteed", show(quota.guaranteed)],
           [
             quota.hidden_limit || quota.unknown_cost ? "With borrowing, at most" : "With borrowing",
@@ -59,13 +59,13 @@ function Obtainable({ quota: { available, unit, blocked, hidden_limit, unknown_c
   if (blocked)
     return (
       <>
-        <strong>Nothing</strong> obtainable now
+        <strong>Nothing</strong> available now
       </>
     );
   if (available === undefined)
     return hidden_limit ? (
       <>
-        <strong>Some</strong> obtainable now, under a limit above your scope
+        <strong>Some</strong> available now, under a limit above your scope
       </>
     ) : (
       <>
@@ -78,7 +78,7 @@ function Obtainable({ quota: { available, unit, blocked, hidden_limit, unknown_c
       <strong>
         <Figure value={available} unit={unit} />
       </strong>{" "}
-      {unitText(unit)} obtainable now
+      {unitText(unit)} available now
     </>
   );
 }

@@ -16,8 +16,8 @@ export function ShareDialog({ scope }: { scope: string }) {
   const { text, select } = useForm({ ttl: "15m" });
   const link = useQuery(text("ttl"), (signal) => standingLink(scope, text("ttl"), signal), { paused: true });
   return (
-    <ResultDialog title={`Share the standing of ${scope}`}>
-      <p>Anybody with this link can read the standing of this scope until the link expires.</p>
+    <ResultDialog title={`Share the quota status of ${scope}`}>
+      <p>Anybody with this link can read the quota status of this scope until the link expires.</p>
       <div class="fields">{select("ttl", "Valid for", LIFETIMES)}</div>
       <Loaded query={link}>{({ path }) => <Copyable label="Link" text={location.origin + path} />}</Loaded>
     </ResultDialog>

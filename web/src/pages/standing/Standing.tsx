@@ -83,7 +83,7 @@ function Work({ title, holds, more, ends }: { title: string; holds: StandingHold
           <li key={hold_id}>
             <div>
               {[...new Set([job, name])].filter(Boolean).join(", ") || `Hold ${hold_id}`}{" "}
-              {(has_notice || preemptible) && <Badge>{has_notice ? "On notice" : "Preemptible"}</Badge>}
+              {(has_notice || preemptible) && <Badge>{has_notice ? "Ending" : "Preemptible"}</Badge>}
               <p class="muted">
                 {describe(lines)}
                 {ends_at && (

@@ -17,7 +17,7 @@ export function StandingPage() {
   const scope = filteredScope("check");
   return (
     <>
-      <PageHeader title="Standing" subtitle="What you can take now, what limits it, and how to get more.">
+      <PageHeader title="Quota status" subtitle="What you can take now, what limits it, and how to get more.">
         {scope && may("view", scope) && (
           <DialogButton large dialog={<ShareDialog scope={scope} />}>
             Share a link

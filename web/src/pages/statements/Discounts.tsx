@@ -1,6 +1,6 @@
 import { credits } from "../../api/reads";
 import { may } from "../../auth/rights";
-import { AddDiscountDialog, VoidDiscountDialog } from "../../changes/MoneyDialogs";
+import { AddDiscountDialog, VoidDiscountDialog } from "../../changes/CreditDialogs";
 import { DialogButton } from "../../components/Dialog";
 import { Card, Table } from "../../components/Layout";
 import { List } from "../../components/States";
@@ -23,15 +23,15 @@ export function Discounts({ scope }: { scope: string }) {
         <List query={list} empty="This customer has had no discount.">
           {(items) => (
             <Table class="stacked" columns={["Name", "Given", ">Amount", ">Voided", ""]}>
-              {items.map(({ name, from, issued, spent, voided }) => (
-                <tr key={name}>
-                  <td class="name">{name}</td>
-                  <td>{from && dateTime(from)}</td>
-                  <td class="number">{exactMoney(issued)}</td>
-                  <td class="number">{exactMoney(voided)}</td>
+              {items.map((discount) => (
+                <tr key={discount.name}>
+                  <td class="name">{discount.name}</td>
+                  <td>{discount.from && dateTime(discount.from)}</td>
+                  <td class="number">{exactMoney(discount.issued)}</td>
+                  <td class="number">{exactMoney(discount.voided)}</td>
                   <td>
-                    {mayChange && Number(spent) > 0 && (
-                      <DialogButton dialog={<VoidDiscountDialog budget={budget} name={name} />}>Void</DialogButton>
+                    {mayChange && Number(discount.spent) > 0 && (
+                      <DialogButton dialog={<VoidDiscountDialog discount={discount} />}>Void</DialogButton>
                     )}
                   </td>
                 </tr>

@@ -1,4 +1,5 @@
 import { Fragment } from "preact";
+import { useLayoutEffect } from "preact/hooks";
 import { type At, tree } from "../../api/reads";
 import type { QuotaSummary, Scope, TreeEntry } from "../../api/types";
 import { href, scopeHref } from "../../app/router";
@@ -10,6 +11,7 @@ import { useLiveUsage } from "../../hooks/useLive";
 import { count, percent, sum } from "../../lib/format";
 import { exactFigure, figure } from "../../lib/money";
 import { lastSegment } from "../../lib/paths";
+import { commonResources } from "./columns";
 
 /** What all rows of a tree share. */
 export interface View {
@@ -21,6 +23,8 @@ export interface View {
   top: string;
   isOpen: (path: string) => boolean;
   setOpen: (path: string, open: boolean) => void;
+  /** Tells which resources the open level below a scope has quotas on. */
+  showsResources: (path: string, resources: string[]) => void;
 }
 
 export type Level = Growing<{ items: At<TreeEntry>[]; more: boolean }>;
@@ -60,7 +64,13 @@ export function Rows({ level, depth, total, view }: { level: Level; depth: numbe
 }
 
 function Children({ of, depth, view }: { of: Scope; depth: number; view: View }) {
-  return <Rows level={useLevel(of.path)} depth={depth} total={of.children} view={view} />;
+  const level = useLevel(of.path);
+  const resources = commonResources(level.data?.items ?? []);
+  useLayoutEffect(() => {
+    view.showsResources(of.path, resources);
+    return () => view.showsResources(of.path, []);
+  }, [resources.join(" ")]);
+  return <Rows level={level} depth={depth} total={of.children} view={view} />;
 }
 
 function Row({ scope, entry, depth, view }: { scope: Scope; entry: At<TreeEntry>; depth: number; view: View }) {
@@ -126,7 +136,7 @@ function Cell({ read }: { read: At<QuotaSummary> }) {
       <span>
         <span>
           {quota.limit === undefined
-            ? `${figure(sum(quota.used, quota.held), quota.unit)} taken`
+            ? `${figure(sum(quota.used, quota.held), quota.unit)} used or held`
             : percent(quota.utilization)}
         </span>
         {quota.limit === undefined ? (

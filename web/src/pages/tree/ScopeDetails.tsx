@@ -1,4 +1,4 @@
-import { quotas } from "../../api/reads";
+import { assignment, quotas } from "../../api/reads";
 import type { Scope } from "../../api/types";
 import { href } from "../../app/router";
 import { may, mayChangeQuotas } from "../../auth/rights";
@@ -14,12 +14,31 @@ import { summarize } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
 import { lastSegment, parentOf } from "../../lib/paths";
 
+/** The template that a rule keeps the scope on, and any other that was copied to it. */
+function Tier({ scope: { path, template: copied } }: { scope: Scope }) {
+  const { data, error } = useQuery(path, (signal) => assignment(path, signal));
+  if (!data && !error) return null;
+  const tier = data?.template;
+  const byHand = data?.quotas.filter(({ wanted, source }) => wanted && source === "manual") ?? [];
+  return (
+    <>
+      {tier && (
+        <Badge tone={byHand.length > 0 ? "warning" : "ok"}>
+          follows tier {tier}
+          {byHand.length > 0 && `, except ${byHand.map(({ resource }) => resource).join(", ")}`}
+        </Badge>
+      )}
+      {copied && copied.name !== tier && <Badge>copy of template {copied.name}</Badge>}
+    </>
+  );
+}
+
 export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
   const mayMove = may("scopes", parentOf(path));
   const badges = scope && (
     <>
       <Badge tone="info">{scope.kind}</Badge>
-      {scope.template && <Badge>template {scope.template.name}</Badge>}
+      <Tier scope={scope} />
       {Object.entries(scope.labels).map(([key, value]) => (
         <Badge key={key}>
           {key}={value}
@@ -41,7 +60,7 @@ export function ScopeHeader({ path, scope }: { path: string; scope?: Scope }) {
           </a>
           {may("check", path) && (
             <a class="button" href={href("allowance", { scope: path })}>
-              Standing
+              Quota status
             </a>
           )}
           <a class="button" href={href("rules", { explain: path })}>

@@ -1,6 +1,6 @@
-import { scope as readScope, tree } from "../../api/reads";
-import type { TreeEntry } from "../../api/types";
-import { param, route, setParams } from "../../app/router";
+import { useState } from "preact/hooks";
+import { scope as readScope } from "../../api/reads";
+import { param, route, scopeHref, setParams } from "../../app/router";
 import { home, maySomewhere } from "../../auth/rights";
 import { NewScopeDialog } from "../../changes/ScopeDialogs";
 import { DialogButton } from "../../components/Dialog";
@@ -8,12 +8,14 @@ import { Filter, ResourceFilter } from "../../components/Fields";
 import { FirstSteps } from "../../components/FirstSteps";
 import { Card, PageHeader } from "../../components/Layout";
 import { Empty, Loaded, Outdated } from "../../components/States";
+import { Whereabouts } from "../../events/Whereabouts";
 import { useFollow } from "../../hooks/useLive";
 import { useQuery } from "../../hooks/useQuery";
 import { Rows, useLevel, type View } from "./Branch";
+import { columnsOf, commonResources } from "./columns";
 import { OwnQuotas, ScopeHeader } from "./ScopeDetails";
 
-const MAX_COLUMNS = 4;
+const MAX_OPEN_ROOTS = 5;
 
 export function TreePage() {
   const path = param("scope");
@@ -38,6 +40,7 @@ export function TreePage() {
       <Outdated.Provider value={scope.outdated ?? false}>
         <ScopeHeader path={path} scope={scope.data ?? undefined} />
       </Outdated.Provider>
+      <Whereabouts error={scope.error} hrefAt={scopeHref} />
       <Loaded query={scope}>
         {(found) => (
           <>
@@ -50,36 +53,29 @@ export function TreePage() {
   );
 }
 
-/** The resources on which most of these scopes have a quota. */
-function commonResources(entries: TreeEntry[]): string[] {
-  const counts = new Map<string, number>();
-  for (const { resource } of entries.flatMap(({ quotas }) => quotas))
-    counts.set(resource, (counts.get(resource) ?? 0) + 1);
-  return [...counts]
-    .sort((a, b) => b[1] - a[1])
-    .slice(0, MAX_COLUMNS)
-    .map(([resource]) => resource);
-}
-
 function Tree({ top, total }: { top: string; total?: number }) {
   const search = param("q").trim();
   const level = useLevel(top, search);
   const entries = level.data?.items ?? [];
-  // An only child starts open. It may have no quotas itself, so its children have a say in the columns.
-  const only = !search && entries.length === 1 ? entries[0]?.scope?.path : undefined;
-  const below = useQuery(only ?? "", async (signal) => (only ? (await tree(only)("", 50, signal)).items : []), {
-    everyMs: 60_000,
-  });
+  const [below, setBelow] = useState<Record<string, string[]>>({});
+  const levels = Object.entries(below)
+    .sort(([a], [b]) => a.localeCompare(b))
+    .map(([, resources]) => resources);
+  // A few roots, or an only child, start open.
+  const startsOpen = (path: string) =>
+    entries.length <= (top ? 1 : MAX_OPEN_ROOTS) && entries.some(({ scope }) => scope?.path === path);
+  const listOf = (path: string) => (startsOpen(path) ? "closed" : "open");
   const { params } = route.value;
   const view: View = {
-    columns: param("resource") ? [param("resource")] : commonResources([...entries, ...(below.data ?? [])]),
+    columns: param("resource") ? [param("resource")] : columnsOf([commonResources(entries), ...levels]),
     flat: search !== "",
     top,
-    isOpen: (path) => (path === only ? param("closed") !== path : params.getAll("open").includes(path)),
+    isOpen: (path) => params.getAll(listOf(path)).includes(path) !== startsOpen(path),
     setOpen: (path, open) => {
-      const others = params.getAll("open").filter((other) => other !== path);
-      setParams(path === only ? { closed: open ? "" : path } : { open: open ? [...others, path] : others });
+      const others = params.getAll(listOf(path)).filter((other) => other !== path);
+      setParams({ [listOf(path)]: open === startsOpen(path) ? others : [...others, path] });
     },
+    showsResources: (path, resources) => setBelow((old) => ({ ...old, [path]: resources })),
   };
   const none = entries.length === 0 && level.data?.more === false;
   if (none && !top && !search) return <FirstSteps />;

@@ -6,7 +6,7 @@ import { Badge, Card } from "../../components/Layout";
 import { HoldLink, JobLink, QuotaLink } from "../../components/Links";
 import { Loaded } from "../../components/States";
 import { Ago } from "../../components/Time";
-import { describeLine } from "../../events/kinds";
+import { describeLine, jobOf } from "../../events/kinds";
 import { useList } from "../../hooks/useList";
 import { SEVERITY_TONES } from "../../lib/automation";
 import { count, words } from "../../lib/format";
@@ -17,10 +17,10 @@ const ROWS = 3;
 const MAX_COUNTED = 100;
 const SEVERITIES = ["critical", "warning", "info"];
 
-/** Firing alerts, waiters and open requests for more quota. */
-export function Attention({ scope }: { scope: string }) {
+/** Firing alerts, pending requests and open requests for more quota. */
+export function Digests({ scope }: { scope: string }) {
   return (
-    <div class="attention">
+    <div class="digests">
       <Digest
         title="Firing alerts"
         scope={scope}
@@ -48,7 +48,7 @@ export function Attention({ scope }: { scope: string }) {
         {({ hold }) =>
           hold && (
             <>
-              {hold.job ? <JobLink job={hold.job} /> : <HoldLink id={hold.hold_id} />} waits for{" "}
+              {jobOf(hold) ? <JobLink job={jobOf(hold)} /> : <HoldLink id={hold.hold_id} />} waits for{" "}
               {hold.lines.map(describeLine).join(", ")}
             </>
           )
