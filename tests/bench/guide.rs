@@ -41,7 +41,8 @@ fn single_calls_with_a_reported_cost_run_on_a_restored_and_closed_cluster() {
     script.arg(&backup).args(["1", "10"]).env("QUORATE_BIN", env!("CARGO_BIN_EXE_quorate"));
     let output = script.output().expect("it runs");
     assert!(output.status.success(), "{output:?}");
-    let words = "gateway --reported-cost --label-cap --statements --clients 4 --count 30 --spawn 3";
+    let words =
+        "gateway --reported-cost --label-cap --statements --clients 4 --connections 2 --count 30 --spawn 3";
     let report = measured(&format!("{words} --restore {}", backup.display()));
     assert_eq!(done(&report), 30);
     assert_eq!(report["facts"]["security"], "TLS and an API key");
@@ -92,7 +93,8 @@ fn every_job_of_kueues_load_finishes() {
 fn options_that_a_guide_cannot_honour_are_refused() {
     for (words, code, problem) in [
         ("gateway --scopes 5 --spawn 1", 2, "leave --scopes"),
-        ("gateway --to all --spawn 1", 2, "one client"),
+        ("gateway --to all --spawn 1", 2, "leave --to out"),
+        ("pool --connections 2 --spawn 1", 2, "leave --connections out"),
         ("pool --skew hot --spawn 1", 2, "leave --skew"),
         ("pool --load kueue --size 10 --spawn 1", 2, "its own pace"),
         ("pool --restore missing.backup --spawn 1", 1, "was not restored"),

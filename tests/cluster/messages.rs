@@ -113,6 +113,7 @@ async fn a_newcomer_gets_one_sentence_and_the_flag_that_helps() {
     assert_eq!(
         at(node, "reserve acme/ml/bob:memory_gb=16").await.stderr,
         "denied: acme  memory_gb  hard limit 20, used 0, held 16, requested 16: short by 12; waiting can help\n  \
+         to wait: add --wait DURATION\n  \
          to ask for more: quorate increase ask acme memory_gb 32 --reason TEXT\n"
     );
     says(node, "reserve acme:cpu=1", 1, "did you mean vcpus?").await;

@@ -69,7 +69,7 @@ async fn a_pattern_that_is_taken_literally_is_named_in_the_answer_and_its_previe
         "price set api_calls 1 --label model=big-*",
         "rule put r --scope o --template t --selector tier=pro-*",
     ] {
-        shell.failure(words, 2, &["no wildcard"]).await;
+        shell.failure(words, 2, &["not a wildcard"]).await;
     }
     shell.answer("price set api_calls inherit --label model=*").await;
     for row in ["o/team-*,vcpus,1,", "o,api_calls,1,\"5/day,model=a|b\""] {

@@ -166,7 +166,7 @@ def test_an_unusable_kubeconfig_is_refused_without_showing_its_token(kube: Kube,
     for old, new, problem in [
         ('"server"', '"insecure-skip-tls-verify": true, "server"', "insecure-skip-tls-verify is not supported"),
         ('"server"', f'"proxy-url": "{kube.server.url}", "server"', "proxy-url is not supported"),
-        ("ca.crt", "tokens.csv", "no certificate in PEM"),
+        ("ca.crt", "tokens.csv", "not a certificate in PEM"),
         ('"token":', '"token": ]', "YAML"),
     ]:
         kube.kubeconfig.write_text(intact.replace(old, new))

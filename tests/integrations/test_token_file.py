@@ -105,7 +105,7 @@ def test_a_new_token_is_saved_and_never_lost(acme: Nodes, tmp_path: Path) -> Non
     first = file.read_text()
 
     assert "already exists" in acme.run(*create, file, "other", code=2).stderr
-    acme.run("auth", "key", "rotate", "missing", "--save-token", file, code=1)
+    assert "has the token of ci" in acme.run("auth", "key", "rotate", "admin", "--save-token", file, code=2).stderr
     assert file.read_text() == first
     acme.run("auth", "key", "rotate", "ci", "--save-token", file)
     assert file.read_text() != first

@@ -523,7 +523,7 @@ fn what_cannot_be_read_is_told_with_its_line_after_all_before_it() {
     lines.remove(2);
     let told = verify(lines.concat().as_slice(), &[], &[], false).expect_err("it cannot be read").to_string();
     assert!(told.starts_with("event 2:"), "{told}");
-    assert!(verify(b"hello".as_slice(), &[], &[], false).unwrap_err().to_string().contains("no export"));
+    assert!(verify(b"hello".as_slice(), &[], &[], false).unwrap_err().to_string().contains("not an export"));
     assert!(verify(b"".as_slice(), &[], &[], false).is_err());
     let cut = written(Form::Protobuf, &records);
     let told = verify(&cut[..cut.len() - 1], &[], &[], false).expect_err("it is cut").to_string();

@@ -138,6 +138,7 @@ fn encode(increase: &Increase) -> v1::Increase {
         window,
         selector,
         guarantee,
+        soft: increase.is_soft,
         increase_id: increase.id,
         state: encode_state(increase.state),
         amount: increase.asked.amount.to_string(),
@@ -162,6 +163,7 @@ fn decode(message: v1::Increase, resource: ResourceId, decimals: Decimals<'_>) -
         state: decode_state(message.state)?,
         target: decode_target(&message.window, &message.selector, message.guarantee)
             .map_err(Corrupt::from_malformed(WHAT))?,
+        is_soft: message.soft,
         asked: raise(&message.amount, message.until_ms)?,
         reason: message.reason.into(),
         asked_by: message.asked_by.into(),

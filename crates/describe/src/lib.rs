@@ -118,7 +118,9 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
             let none = |quota| {
                 let quota = name(Some(quota));
                 // The rejection does not say whether a quota above would have served.
-                format!("{quota} has no quota of its own; set one with: quorate quota set {quota} LIMIT")
+                format!(
+                    "{quota} has no quota of its own; using a resource needs a quota at the scope or above it"
+                )
             };
             unknown.quotas.iter().map(none).collect()
         }
@@ -148,6 +150,9 @@ fn listed(rejection: &v1::Rejection, now_ms: Option<u64>) -> Vec<String> {
                 && denied.blocking.iter().all(|blocking| blocking.rule() == v1::Rule::Guaranteed);
             let hint = "  the rest is booked, guaranteed to others or about to be cut, but a preemptible request would fit";
             lines.chain(can_borrow.then(|| hint.to_owned())).collect()
+        }
+        Some(Reason::PreconditionFailed(failed)) if failed.reason == reason::RESOURCE_IN_USE => {
+            failed.violations.iter().map(|it| format!("cannot delete the resource: {it}")).collect()
         }
         Some(Reason::PreconditionFailed(failed)) => failed.violations.iter().map(|it| reworded(it)).collect(),
         Some(Reason::Unbookable(refusal)) => booking::refusal(refusal),
@@ -245,7 +250,7 @@ fn policy_reason(reason: &Reason) -> String {
         Reason::BelowUse(below) => {
             let v1::rejection::Taken { quota, used, held } = below.taken.clone().unwrap_or_default();
             format!(
-                "cannot lower {} to {}: it has {used} used and {held} held, which is {} more",
+                "cannot lower {} to {}: it has {used} used and {held} held, which is {} over that limit",
                 name(quota.as_ref()),
                 below.limit,
                 below.over_by

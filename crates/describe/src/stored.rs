@@ -26,6 +26,7 @@ const PHRASES: &[(&str, &str)] = &[
     (" is for a soft limit, and there is none", " needs a soft limit"),
     (" is for a burst, and there is none", " needs a burst"),
     (" is for a guarantee, and there is none", " needs a guarantee"),
+    (" is for a limit of its own, not for INHERIT", " needs a numeric limit"),
     (" is for a limit that is an amount", " needs a numeric limit"),
     (" is for the root of a tree, and ", " can be set only on a root scope, and "),
     (" is for a", " applies only to a"),
@@ -59,20 +60,25 @@ const PHRASES: &[(&str, &str)] = &[
     ("has its notice, so its run time", "is being preempted, so its time limit"),
     ("what lies below ", "the sum of the limits below "),
     ("or raise that bound first", "or raise the limit or guarantee above it first"),
+    ("names the request that helps", "shows which limit to raise"),
+    (" cannot be passed on", " cannot be transferred"),
+    ("has a level that has ", "has a level with "),
     ("has itself spent", "has spent only"),
     ("where its maker has it", "where its creator has it"),
 ];
 
 /// A stored sentence, or the predicate of one, in plain words.
 pub(crate) fn reworded(text: &str) -> String {
-    // The space lets a phrase match whole words at the start too.
-    let mut text = format!(" {text}");
-    for (stored, plain) in PHRASES {
-        if text.contains(stored) {
-            text = text.replace(stored, plain);
-        }
-    }
-    text.split_off(1)
+    let plain = |part: &str| {
+        PHRASES.iter().fold(part.to_owned(), |part, (stored, plain)| part.replace(stored, plain))
+    };
+    // The space lets a phrase match whole words at the start too. Every second part is the user's text, in quotes.
+    let spaced = format!(" {text}");
+    let parts = spaced
+        .split('"')
+        .enumerate()
+        .map(|(at, part)| if at % 2 == 0 { plain(part) } else { part.to_owned() });
+    parts.collect::<Vec<_>>().join("\"").split_off(1)
 }
 
 #[cfg(test)]
@@ -89,6 +95,7 @@ mod tests {
                 "acme has 64 rules, which is the most at one scope",
                 "acme has 64 rules, which is the maximum at one scope",
             ),
+            ("is \"x is for all\", not a period", "is \"x is for all\", not a period"),
             ("hold 7 is preempted, and cannot grow", "hold 7 is preempted, and cannot grow"),
         ] {
             assert_eq!(reworded(stored), shown);

@@ -233,7 +233,7 @@ impl Doubt {
     pub fn near(name: &'static str, matters: fn(&str) -> bool) -> Self {
         Self {
             matters,
-            problem: format!("is in no known column; did you mean {name}? Then"),
+            problem: format!("is in an unknown column; did you mean {name}? Then"),
             meaning: Some(name),
         }
     }

@@ -49,7 +49,7 @@ async fn a_cut_or_altered_backup_is_refused_and_changes_nothing() {
     assert_eq!(shell.json(&format!("backup create -o {backup}")).await["revision"], 3);
     let whole = fs::read(&backup).expect("the backup");
     shell
-        .failure(&format!("backup create -o {}", text(shell.directory.path())), 2, &["no regular file"])
+        .failure(&format!("backup create -o {}", text(shell.directory.path())), 2, &["not a regular file"])
         .await;
     drop(renew(&mut cluster, &[2]));
     let node = &cluster.nodes[0];

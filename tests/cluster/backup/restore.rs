@@ -169,7 +169,7 @@ async fn a_restore_rolls_forward_to_a_revision_or_a_time() {
         (format!("{all} --to-revision 9"), "ends at event 8"),
         (late.clone(), "needs it from 4"),
         (format!("{other} --to-time {time}"), "say --to-revision 5"),
-        (backup.clone(), "no export of events"),
+        (backup.clone(), "not an export of events"),
     ] {
         shell.failure(&format!("{restore} --events {words}"), 1, &[says]).await;
         assert!(!cluster.nodes[0].data_dir.exists(), "{words}");

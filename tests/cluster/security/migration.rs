@@ -32,8 +32,7 @@ impl Guide {
     fn read(cluster: &Cluster) -> Self {
         let page =
             fs::read_to_string(concat!(env!("CARGO_MANIFEST_DIR"), "/docs/operations/security.md")).unwrap();
-        let section =
-            page.split("\n## ").find(|section| section.starts_with("From an open cluster to a closed one"));
+        let section = page.split("\n## ").find(|section| section.starts_with("Securing a running cluster"));
         let (section, directory) = (section.expect("the steps").to_owned(), Directory::new());
         let (name, programs) = (&cluster.name, cluster.nodes[0].program().parent().unwrap());
         let endpoints = addresses(cluster).join(",");

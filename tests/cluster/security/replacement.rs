@@ -45,7 +45,7 @@ async fn two_commands_replace_a_lost_node_on_its_address_while_clients_are_serve
     health_becomes(&site, 0, "healthy").await;
     site.failure("cluster replace 3 --node-id 4", "still runs").await;
     site.failure("cluster replace 3 --node-id 2", "voter already").await;
-    site.failure("cluster replace 9 --node-id 4", "no member").await;
+    site.failure("cluster replace 9 --node-id 4", "not a member").await;
 
     let mut lost = site.cluster.nodes.pop().unwrap();
     lost.kill();
@@ -61,7 +61,8 @@ async fn two_commands_replace_a_lost_node_on_its_address_while_clients_are_serve
     site.answer(&format!("scope create acme --endpoints {endpoints}")).await;
 
     site.answer(&format!("cluster replace 3 --node-id 4 --endpoints {endpoints}")).await;
-    site.failure("cluster replace 33 --node-id 5 --client-address a:1 --peer-address a:2", "no member").await;
+    site.failure("cluster replace 33 --node-id 5 --client-address a:1 --peer-address a:2", "not a member")
+        .await;
     site.failure("cluster add --node-id 3 --client-address a:1 --peer-address a:2", "was removed").await;
     health_becomes(&site, 0, "3 of 3").await;
     assert_eq!(members(&site).await, [(1, true), (2, true), (4, true)]);

@@ -72,7 +72,13 @@ async fn a_consumer_learns_to_borrow_or_to_reclaim_and_nothing_of_its_neighbour(
     site.administer("reserve org/bob:concurrent_gpus=5 --preemptible").await;
     assert_eq!(site.quota(&ada, "concurrent_gpus").await, before);
     site.administer("reserve org/bob:concurrent_gpus=2 --preemptible").await;
-    site.fails(&ada, "reserve org/ada:concurrent_gpus=2", 3, &["to wait: add --wait"]).await;
+    site.fails(
+        &ada,
+        "reserve org/ada:concurrent_gpus=2",
+        3,
+        &["to reclaim your guarantee from borrowers: add --wait"],
+    )
+    .await;
     site.json(&ada, "reserve org/ada:concurrent_gpus=2 --wait 2h --no-block").await;
     for _ in 0..6 {
         site.fails(&site.admin, "reserve org/bob:concurrent_gpus=1", 3, &[]).await;

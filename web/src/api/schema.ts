@@ -1598,6 +1598,7 @@ export interface components {
       window: string;
       selector: string;
       guarantee: boolean;
+      soft: boolean;
     };
     IncreaseChanged: {
       scope_id: number;
@@ -2480,6 +2481,8 @@ export interface components {
       asks: components["schemas"]["SuggestedIncrease"][];
       unknown_cost: boolean;
       max_run_ms: number;
+      can_queue: boolean;
+      reclaims: boolean;
     };
     QuotaState: {
       scope: string;

@@ -71,7 +71,7 @@ mod tests {
             ("10", "unit is missing"),
             ("1500us", "milliseconds"),
             ("2h ago", "negative"),
-            ("soon", "no duration"),
+            ("soon", "not a duration"),
         ];
         for (text, cause) in cases {
             let problem = parse(text).expect_err(text);

@@ -171,11 +171,11 @@ mod tests {
     #[test]
     fn a_malformed_moment_is_refused_with_the_form() {
         let cases = [
-            ("", "no date or time"),
-            ("2h", "no date or time"),
+            ("", "not a date or time"),
+            ("2h", "not a date or time"),
             ("2026-11-21T12:00:00", "no UTC offset"),
-            ("2026-11-21Z", "no date or time"),
-            ("26-11-21T12:00:00Z", "no date or time"),
+            ("2026-11-21Z", "not a date or time"),
+            ("26-11-21T12:00:00Z", "not a date or time"),
             ("2026-02-29T12:00:00Z", "day"),
             ("1969-12-31T23:59:59Z", "before 1970"),
             ("2026-11-21T24:00:00Z", "hour"),

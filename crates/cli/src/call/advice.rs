@@ -17,7 +17,7 @@ const ADVICE_TIMEOUT: Duration = Duration::from_secs(2);
 const MAX_ADVISED_LINES: usize = 4;
 
 /// The flag or subcommand of each remedy, on a line of its own.
-pub(crate) fn remedies(quota: &v1::QuotaStanding, has_waited: bool) -> Vec<String> {
+pub(crate) fn remedies(quota: &v1::QuotaStanding) -> Vec<String> {
     let ask = |(position, it): (usize, &v1::SuggestedIncrease)| {
         // A quota has one open request at a time.
         let step = if position == 0 { "to ask for more" } else { "once that is approved" };
@@ -27,18 +27,22 @@ pub(crate) fn remedies(quota: &v1::QuotaStanding, has_waited: bool) -> Vec<Strin
         format!("{step}: quorate increase ask {scope} {} {amount}{flag} --reason TEXT", it.resource)
     };
     let top_up = |it: &v1::Constraint| {
-        format!("to top up: quorate credit add {} {} AMOUNT --name TEXT", quoted(&it.scope), it.resource)
+        format!(
+            "to top up, with the role billing: quorate credit add {} {} AMOUNT --name TEXT",
+            quoted(&it.scope),
+            it.resource
+        )
     };
-    let of_kind = |kind| quota.binding.iter().filter(move |it| it.kind() == kind);
-    let is_pool = of_kind(v1::ConstraintKind::Pool).next().is_some();
+    let balances = || quota.binding.iter().filter(|it| it.kind() == v1::ConstraintKind::Balance);
     let mut lines = Vec::new();
     for remedy in quota.remedies().filter(|_| quota.blocked) {
         match remedy {
-            v1::Remedy::Wait if is_pool && !has_waited => {
-                lines.push("to wait: add --wait DURATION".to_owned())
+            v1::Remedy::Wait if quota.reclaims => {
+                lines.push("to reclaim your guarantee from borrowers: add --wait DURATION".to_owned());
             }
+            v1::Remedy::Wait if quota.can_queue => lines.push("to wait: add --wait DURATION".to_owned()),
             v1::Remedy::Borrow => lines.push("to borrow: add --preemptible".to_owned()),
-            v1::Remedy::TopUp => lines.extend(of_kind(v1::ConstraintKind::Balance).map(top_up)),
+            v1::Remedy::TopUp => lines.extend(balances().map(top_up)),
             v1::Remedy::Ask => lines.extend(quota.asks.iter().enumerate().map(ask)),
             v1::Remedy::Wait | v1::Remedy::Unspecified => {}
         }
@@ -101,7 +105,6 @@ pub(crate) async fn after_denial(
         let (mut lines, mut told) = (Vec::new(), BTreeSet::new());
         for question in cost_question(denied, &questions).into_iter().chain(questions).take(MAX_ADVISED_LINES)
         {
-            let has_waited = question.has_waited;
             for quota in client.get_standing(question).await.ok()?.quotas.iter().filter(|quota| quota.blocked)
             {
                 let known = told.len();
@@ -114,7 +117,7 @@ pub(crate) async fn after_denial(
                 });
                 let last_resort = (quota.remedies.is_empty() && open.is_none())
                     .then(|| "  to get more: contact an administrator".to_owned());
-                for line in remedies(quota, has_waited).into_iter().chain(open).chain(last_resort) {
+                for line in remedies(quota).into_iter().chain(open).chain(last_resort) {
                     if !lines.contains(&line) {
                         lines.push(line);
                     }

@@ -22,7 +22,8 @@ fn explain(rejection: &v1::Rejection, invocation: &[String], now_ms: u64) -> Str
     }
     // An indented line adds detail to the line above it.
     let line = |reason: &String| match reason.starts_with(' ') {
-        true => format!("{}\n", one_line(reason)),
+        // The advice that follows names the flag.
+        true => format!("{}\n", one_line(reason.trim_end_matches(", but a preemptible request would fit"))),
         false => format!("{prefix}: {}\n", one_line(reason)),
     };
     let text: String = describe::reasons_at(rejection, Some(now_ms)).iter().map(line).collect();
@@ -50,6 +51,9 @@ fn hint(reason: &Reason, invocation: &[String]) -> Option<&'static str> {
         }
         Reason::PreconditionFailed(failed) if failed.reason == reason::UNKNOWN_HOLD_KEY => {
             "a key finds only your own holds; for the hold of another principal, give its id, or reserve with --name"
+        }
+        Reason::UnknownQuotas(_) if has("reserve") || has("consume") || has("run") => {
+            "to set one, which may be unlimited: quorate quota set SCOPE RESOURCE LIMIT"
         }
         Reason::HasChildren(_) if has("delete") => "to delete the child scopes too, add --recursive",
         _ => return None,

@@ -313,7 +313,7 @@ fn refused(rejected: &v1::Rejected) -> String {
     match &rejected.rejection {
         Some(rejection) => format!(
             "{} {}: {}",
-            describe::label(rejection),
+            describe::prefix(rejection).unwrap_or("rejected"),
             rejected.command,
             describe::reasons(rejection).join(" | ")
         ),

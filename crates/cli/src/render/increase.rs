@@ -2,6 +2,7 @@
 
 use quorate_client::v1;
 use quorate_describe::utc;
+use rust_decimal::Decimal;
 
 use super::output::one_line;
 
@@ -17,6 +18,12 @@ pub(crate) fn raise_text(raise: &v1::Raise) -> String {
     limit_text(&raise.amount, raise.until_ms)
 }
 
+/// A raise below the hard limit lifts only the soft limit.
+pub(crate) fn raise_label(raise: &v1::Raise, limit: Option<&str>) -> &'static str {
+    let number = |text: &str| text.parse::<Decimal>().ok();
+    if number(&raise.amount) < limit.and_then(number) { "soft limit raised to" } else { "raised to" }
+}
+
 /// As approved, or else as asked for.
 pub(crate) fn terms_text(increase: &v1::Increase) -> String {
     match &increase.approved {
@@ -29,6 +36,7 @@ pub(crate) fn terms_text(increase: &v1::Increase) -> String {
 pub(crate) fn target_text(increase: &v1::Increase, amount: &str, until_ms: Option<u64>) -> String {
     match increase.guarantee {
         true => format!("a guarantee of {amount}"),
+        false if increase.soft => format!("a soft limit of {}", limit_text(amount, until_ms)),
         false => limit_text(&amount_text(amount, &increase.window, &increase.selector), until_ms),
     }
 }

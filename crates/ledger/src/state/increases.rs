@@ -58,9 +58,7 @@ impl State {
         let standing = self.standing(place.0, account, now);
         match target {
             IncreaseTarget::Limit => {
-                let policy = &placed.quota.policy;
-                let is_for_soft_limit = policy.effective() >= Some(placed.increase.asked.amount);
-                let soft = if is_for_soft_limit { policy.enforced_soft_limit() } else { None };
+                let soft = placed.quota.policy.enforced_soft_limit().filter(|_| placed.increase.is_soft);
                 [soft.map(|soft| placed.quota.lifted(soft, now)).or(standing.limit), Some(standing.taken())]
             }
             IncreaseTarget::Guarantee => [placed.quota.policy.sharing().guarantee, Some(standing.taken())],

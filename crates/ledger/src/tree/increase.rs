@@ -124,6 +124,8 @@ pub struct Increase {
     pub id: IncreaseId,
     pub state: IncreaseState,
     pub target: IncreaseTarget,
+    /// It was asked within the hard limit, and so for a higher soft limit.
+    pub is_soft: bool,
     pub asked: Raise,
     pub reason: Arc<str>,
     /// A principal; on an open cluster, an actor.
@@ -364,11 +366,8 @@ impl Quota {
                 IncreaseTarget::Cap(..) => (after < before).then_some("the cap was cut"),
                 IncreaseTarget::Guarantee => new.effective().and(self.policy.ends_increases(new)),
             };
-            let asked = Some(it.asked.amount);
-            // A request within the hard limit is for a higher soft limit.
-            let is_for_soft_limit = it.target == IncreaseTarget::Limit && before >= asked;
-            let after = if is_for_soft_limit { new.enforced_soft_limit().or(after) } else { after };
-            let is_covered = it.approved.is_none() && after >= asked;
+            let after = if it.is_soft { new.enforced_soft_limit().or(after) } else { after };
+            let is_covered = it.approved.is_none() && after >= Some(it.asked.amount);
             cut.map(str::to_owned)
                 .or_else(|| is_covered.then(|| format!("the {} now covers it", it.target.noun())))
         };

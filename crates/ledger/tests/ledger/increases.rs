@@ -167,3 +167,23 @@ fn a_raise_below_the_hard_limit_lifts_only_a_soft_limit_that_denies() {
         }
     }
 }
+
+#[test]
+fn a_request_that_a_transfer_has_covered_lapses_under_a_soft_limit_too() {
+    for version in [16, NEWEST] {
+        let mut ledger = Ledger::at(version);
+        for line in [
+            "scope acme/a",
+            "scope acme/b",
+            "quota acme instances 100 allow_transfer=true",
+            "quota acme/a instances 10 soft=8 grace=1h",
+            "quota acme/b instances 30",
+            "ask acme/a instances 15",
+            "transfer instances acme/b acme/a 10",
+            "quota acme/a instances 21 soft=8 grace=1h",
+        ] {
+            ledger.grant(line);
+        }
+        assert!(ledger.would_grant("", "ask acme/a instances 25"), "the first request is still open");
+    }
+}

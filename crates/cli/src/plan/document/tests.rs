@@ -149,10 +149,12 @@ scopes:
 fn what_is_no_field_is_refused_with_its_place_and_what_there_is() {
     let problem = parse::<v1::Plan>(&PLAN.replace("grace", "grrace")).expect_err("no such field");
     assert!(problem.contains("policy.grrace") && problem.contains("line 12"), "{problem}");
-    assert!(problem.contains("soft, grace, burst"), "{problem}");
+    assert!(problem.ends_with("did you mean grace?"), "{problem}");
     let problem = parse::<v1::Plan>("scopes:\n  - path: [1]\n").expect_err("no text");
     assert!(problem.contains("scopes[0].path") && problem.contains("line 2"), "{problem}");
     for (text, said) in [
+        ("{soft_limit: 1}", "soft_limit is an unknown field; did you mean soft?"),
+        ("{colour: red}", "soft, grace, burst"),
         ("{limit: much}", "an amount such as 20"),
         ("{limit: [1]}", "invalid type"),
         ("{grace: 4}", "the unit is missing"),
@@ -182,7 +184,7 @@ fn what_is_said_twice_is_refused_with_its_place() {
         assert!(problem.contains("is given twice") && problem.contains(place), "{text}: {problem}");
     }
     let problem = policy("{limit: {amount: 1, inherit: {}}}").expect_err("two limits");
-    assert!(problem.contains("limit.inherit") && problem.contains("beside amount"), "{problem}");
+    assert!(problem.contains("limit.inherit") && problem.contains("together with amount"), "{problem}");
     let line = r#"{"release": {"hold_id": 1, "hold_id": 2}}"#;
     let problem = parse_json::<v1::BatchCommand>(line).expect_err("two holds");
     assert!(problem.contains("is given twice") && problem.contains("column"), "{problem}");

@@ -13,7 +13,7 @@ use crate::call::context::Context;
 use crate::call::failure::Failure;
 use crate::call::pages::Extent;
 use crate::call::read::ReadArgs;
-use crate::render::increase::raise_text;
+use crate::render::increase::{raise_label, raise_text};
 use crate::render::output::{fields, or_dash, table};
 use crate::render::policy;
 use crate::render::policy::{
@@ -100,10 +100,10 @@ pub(crate) fn details(quota: &v1::Quota, now_ms: u64) -> String {
     rows.extend(sharing_rows(policy, quota.share.as_ref()));
     let mut said = |name: &'static str, text: Option<String>| rows.extend(text.map(|text| (name, text)));
     said("accruing", counters.accruing.clone());
-    said(
-        "raised to",
-        quota.raised.as_ref().map(|it| format!("{} (increase {})", raise_text(it), it.increase_id)),
-    );
+    if let Some(raise) = &quota.raised {
+        let text = format!("{} (increase {})", raise_text(raise), raise.increase_id);
+        said(raise_label(raise, base_limit(quota)), Some(text));
+    }
     said("auto-approve", policy::auto_approve_text(policy));
     said("autoscale", autoscale_text(policy));
     said("period", period_text(policy));
@@ -275,7 +275,12 @@ fn notes(quota: &v1::Quota, now_ms: u64) -> String {
     }
     let enforcement = quota.policy.as_ref().and_then(|policy| policy::enforcement_text(policy.enforcement()));
     notes.extend(enforcement.map(str::to_owned));
-    notes.extend(quota.raised.as_ref().map(|raise| format!("raised to {}", raise_text(raise))));
+    notes.extend(
+        quota
+            .raised
+            .as_ref()
+            .map(|raise| format!("{} {}", raise_label(raise, base_limit(quota)), raise_text(raise))),
+    );
     if let Some(autoscale) = quota.policy.as_ref().and_then(|policy| policy.autoscale.as_ref()) {
         let shadow = if autoscale.shadow { " in shadow" } else { "" };
         notes.push(format!("autoscale {}..{}{shadow}", autoscale.min, autoscale.max));
@@ -322,6 +327,13 @@ fn window_text(v1::CapWindow { window, selector, value, available, limit, .. }: 
         value => value,
     };
     format!("{window},{selector} (most: {fullest})")
+}
+
+fn base_limit(quota: &v1::Quota) -> Option<&str> {
+    match quota.policy.as_ref()?.limit.as_ref()?.limit.as_ref()? {
+        v1::limit::Limit::Amount(amount) => Some(amount),
+        _ => None,
+    }
 }
 
 #[cfg(test)]

@@ -253,7 +253,9 @@ async fn create_parents(context: &mut Context<'_>, path: &str) -> Result<(), Fai
         let message = v1::CreateScopeRequest { path: parent.to_owned(), ..Default::default() };
         match client.with_new_id(|id| client.create_scope(id, message.clone())).await {
             Ok(_) => context.output.note(&format!("created the parent scope {parent}")),
-            Err(ClientError::Rejected { status, .. }) if status.code() == Code::AlreadyExists => {}
+            // A parent above the caller's subtree is hidden, and exists.
+            Err(ClientError::Rejected { status, .. })
+                if matches!(status.code(), Code::AlreadyExists | Code::PermissionDenied) => {}
             // Its request id is not that of the command, so it must not be offered for a repeat.
             Err(ClientError::Unknown { last, .. }) => {
                 return Err(Failure::File(format!(

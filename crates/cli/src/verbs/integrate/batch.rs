@@ -311,7 +311,7 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
     match &result.result {
         Some(Answer::Rejection(rejection)) => {
             let reasons = describe::reasons_at(rejection, Some(now_ms));
-            format!("{}: {}", describe::label(rejection), reasons.join(" | "))
+            format!("{}: {}", describe::prefix(rejection).unwrap_or("rejected"), reasons.join(" | "))
         }
         Some(Answer::Reserve(response)) => {
             let reserve = match &command.command {
@@ -364,7 +364,7 @@ fn result_text(command: &v1::BatchCommand, result: &v1::BatchResult, now_ms: u64
             let (again, over) = (replayed(result.replayed), warnings(over, omitted));
             format!("done at revision {}{again}{details}{over}", result.revision)
         }
-        _ if result.reason == reason::NOT_APPLIED => "not done, because of another".to_owned(),
+        _ if result.reason == reason::NOT_APPLIED => "not done, because another command failed".to_owned(),
         _ => {
             let code = code_name(Code::from_i32(result.code));
             let again =
@@ -438,7 +438,7 @@ mod tests {
         let other = failed(Code::Aborted, reason::NOT_APPLIED);
         assert_eq!(
             (result_text(&command, &other, 0).as_str(), exit_code(&other)),
-            ("not done, because of another", 0)
+            ("not done, because another command failed", 0)
         );
 
         let unknown = failed(Code::Unavailable, "");

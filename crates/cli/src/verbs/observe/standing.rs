@@ -11,6 +11,7 @@ use crate::call::context::Context;
 use crate::call::failure::Failure;
 use crate::call::read::ReadArgs;
 use crate::render::charge::lines_text;
+use crate::render::increase::{raise_label, raise_text};
 use crate::render::output::{one_line, or_dash, table, text_or_dash};
 use crate::render::time::utc_and_distance;
 
@@ -129,11 +130,13 @@ fn text(standing: &v1::GetStandingResponse, has_amount: bool) -> String {
 
 fn details(quota: &v1::QuotaStanding, now: u64) -> String {
     let mut text = one_line(&quota.advice);
-    text.extend(remedies(quota, false).iter().map(|line| format!("\n{line}")));
+    text.extend(remedies(quota).iter().map(|line| format!("\n{line}")));
     let debt = quota.debt.clone().filter(|debt| debt != "0");
     let borrowable = quota.borrowable.clone().filter(|_| quota.borrowable != quota.available);
+    if let Some(raise) = &quota.raised {
+        text += &format!("\n  {}: {}", raise_label(raise, quota.limit.as_deref()), raise_text(raise));
+    }
     for (name, amount) in [
-        ("raised to", &quota.raised.as_ref().map(crate::render::increase::raise_text)),
         ("guaranteed", &quota.guaranteed),
         ("with borrowing", &borrowable),
         ("credits", &quota.credit_balance),

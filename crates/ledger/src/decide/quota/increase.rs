@@ -36,6 +36,8 @@ pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
         id: cx.state.next_hold(),
         state: IncreaseState::Open,
         asked: Raise { amount, until: end_of(cx, quota, &target, command.until)? },
+        // Only `SOFT_RAISES` lets such a request pass `check_raises`.
+        is_soft: target == IncreaseTarget::Limit && quota.policy.effective() >= Some(amount),
         target,
         reason: command.reason.clone(),
         asked_by: author(cx),

@@ -180,7 +180,9 @@ impl Service {
             (Some(token), _) if token::is_ours(token) => return Ok(Proof::Token(token::hash(token))),
             (Some(token), _) if token.starts_with(link::PREFIX) => return Ok(Proof::Link(token.into())),
             (Some(_), _) if self.gate.oidc.all().is_empty() => {
-                return Err(unauthenticated("the token is malformed: one is qrt_ and 64 hexadecimal digits"));
+                return Err(unauthenticated(
+                    "the token is malformed: a token is qrt_ followed by 64 hexadecimal digits",
+                ));
             }
             (Some(token), _) => match Box::pin(self.gate.oidc.verify(token)).await {
                 Ok(claims) => claims,

@@ -152,7 +152,7 @@ impl KeyCommand {
                 token.show(context, preview, "created: API key", response)
             }
             Self::Rotate { name, expires, overlap, file, preview } => {
-                let token = NewToken::new(context, file)?;
+                let token = NewToken::new(context, file.of_key(&context.client, &name).await?)?;
                 let (token_hash, validate_only, expires_at_ms) =
                     (token.hash(), preview.is_wanted(), context.log_time_of(expires).await?);
                 let message = v1::RotateApiKeyRequest {

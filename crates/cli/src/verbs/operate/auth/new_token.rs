@@ -4,7 +4,7 @@ use std::fs;
 use std::path::PathBuf;
 
 use clap::Args;
-use quorate_client::{ClientError, v1};
+use quorate_client::{Client, ClientError, v1};
 use quorate_config::auth::token;
 
 use crate::args::values;
@@ -30,6 +30,23 @@ impl TokenFile {
                 path.display()
             ))),
             _ => Ok(self),
+        }
+    }
+
+    /// As [`Self::unused`], but the file may have a token of this key, or one that no longer works.
+    pub(super) async fn of_key(self, client: &Client, name: &str) -> Result<Self, Failure> {
+        let path = self.save_token.as_deref().filter(|path| path.is_file());
+        let content = path.and_then(|path| fs::read_to_string(path).ok()).unwrap_or_default();
+        if !content.starts_with("qrt_") {
+            return self.unused();
+        }
+        match client.with_token(content.trim())?.get_identity(v1::GetIdentityRequest {}).await {
+            Ok(identity) if identity.principal != name => Err(Failure::Usage(format!(
+                "the file of --save-token has the token of {}; name another file",
+                identity.principal
+            ))),
+            Ok(_) | Err(ClientError::Rejected { .. }) => Ok(self),
+            Err(error) => Err(error.into()),
         }
     }
 }

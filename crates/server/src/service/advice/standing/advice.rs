@@ -25,10 +25,9 @@ pub(super) fn obstacle_text(rule: Rule, scope: &str, resource: &str) -> String {
         Rule::Rate => "the rate of",
         Rule::Booked => "bookings of",
         Rule::Guaranteed | Rule::LendingLimit => "others' guarantees of",
-        Rule::Earmarked => "earlier waiters for",
-        Rule::HardLimit | Rule::BurstLimit | Rule::BurstEnded | Rule::SoftLimit | Rule::PeriodLimit => {
-            "the limit of"
-        }
+        Rule::Earmarked => "earlier queued requests for",
+        Rule::SoftLimit => "the soft limit of",
+        Rule::HardLimit | Rule::BurstLimit | Rule::BurstEnded | Rule::PeriodLimit => "the limit of",
     };
     format!("{subject} {resource} at {scope}")
 }
@@ -112,7 +111,7 @@ pub(super) fn of(
     }
     if standing.open_increase_id > 0 {
         text += &format!(" The increase {} awaits a decision.", standing.open_increase_id);
-        if !standing.asks.is_empty() {
+        if standing.blocked && !standing.asks.is_empty() {
             text += " It does not suffice, and a quota has one open request at a time: wait for it, or withdraw it.";
         }
     }

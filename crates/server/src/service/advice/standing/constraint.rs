@@ -51,9 +51,10 @@ pub(super) fn all_at(probe: Probe<'_>, level: &Scope, resource: ResourceId) -> V
         {
             (Kind::Balance, format!("balance of {name}"))
         } else {
+            let soft = if ceiling.rule == Rule::SoftLimit { "soft " } else { "" };
             (
                 if is_pool(probe, level, resource) { Kind::Pool } else { Kind::Limit },
-                format!("limit of {limit} {name}{per}"),
+                format!("{soft}limit of {limit} {name}{per}"),
             )
         };
         let window = period.map(|(every, period)| timing(every.to_string(), period.end));

@@ -64,6 +64,10 @@ pub(super) fn standing(
         _ => {}
     }
     let wait = wait(probe, asker, amount, &standing.binding);
+    if standing.remedies().any(|remedy| remedy == v1::Remedy::Wait) {
+        standing.can_queue = matches!(wait, Wait::Queue | Wait::Reclaim);
+        standing.reclaims = matches!(wait, Wait::Reclaim);
+    }
     standing.advice = advice::of(&standing, asked, is_less, wait, probe.now);
     let is_booked = |it: &v1::Constraint| it.rule() == v1::Rule::Guaranteed && probe.has_booked(&it.scope);
     if standing.binding.iter().any(is_booked) {

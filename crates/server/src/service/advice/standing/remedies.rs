@@ -81,10 +81,11 @@ fn suggestion(
     NeededIncrease { place, target, amount }: &NeededIncrease,
 ) -> v1::SuggestedIncrease {
     let (resource, (window, selector, guarantee)) = (state.resource(place.1), encode_target(target));
-    let rounded = amount
-        .number()
-        .round_sf_with_strategy(2, AwayFromZero)
-        .filter(|_| resource.kind == ResourceKind::Budget);
+    let rounded = match resource.kind {
+        ResourceKind::Budget => amount.number().round_sf_with_strategy(2, AwayFromZero),
+        // Nobody wants one byte more.
+        ResourceKind::Capacity => (amount.number().normalize().scale() > 3).then(|| amount.number().ceil()),
+    };
     let above = state.path_up(place.0).skip(1).filter(|it| sight.sees(it.path.as_str()));
     let limits = above.filter_map(|it| it.quota(place.1)?.effective()).filter(|limit| limit >= amount);
     let rounded = rounded.map(|rounded| limits.map(Amount::number).fold(rounded, Ord::min));

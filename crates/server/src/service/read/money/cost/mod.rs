@@ -51,7 +51,11 @@ fn reported_cost(figures: &Figures) -> Option<String> {
 }
 
 /// The rows of a report by one group, the most expensive first.
-fn ranking(mut all: Vec<(Key<String>, Row)>, names: &Names<'_>) -> v1::GetCostReportResponse {
+fn ranking(
+    mut all: Vec<(Key<String>, Row)>,
+    names: &Names<'_>,
+    is_by_scope: bool,
+) -> v1::GetCostReportResponse {
     // A ranking does not show the payments of credits.
     all.retain(|(_, row)| !Figures { credits_paid: Sum::ZERO, ..row.figures }.is_zero());
     all.sort_by_key(|(_, row)| Reverse((row.figures.cost, row.figures.calls, row.figures.quantity)));
@@ -61,6 +65,7 @@ fn ranking(mut all: Vec<(Key<String>, Row)>, names: &Names<'_>) -> v1::GetCostRe
         calls: calls(&row.figures),
         quantities: names.quantities(&row.quantities),
         reported_cost: reported_cost(&row.figures),
+        former: is_by_scope && !names.exists(&groups.concat()),
     };
     let mut rows: Vec<_> = all.iter().take(MOST_ROWS).map(message).collect();
     rows.truncate(size::fitting(&rows, size::MAX_LIST_BYTES));
@@ -128,7 +133,7 @@ impl Service {
             let rows = names.rows(&report, tally.rows)?;
             let content = match &page {
                 Some(page) => page.content(&rows, &names, table.has(&Column::Resource)),
-                None => ranking(rows, &names),
+                None => ranking(rows, &names, table.has(&Column::Scope)),
             };
             Ok(v1::GetCostReportResponse {
                 from_ms: report.rounded(from)?,

@@ -57,6 +57,11 @@ impl Names<'_> {
         Ok(format!("{path}/{}", report.name_of_child(child)?))
     }
 
+    pub(super) fn exists(&self, path: &str) -> bool {
+        quorate_codec::command::path("scope", path)
+            .is_ok_and(|path| self.node.state().scope_at(&path).is_some())
+    }
+
     pub(super) fn quantities(&self, quantities: &BTreeMap<ResourceId, Sum>) -> BTreeMap<String, String> {
         let state = self.node.state();
         let mut named = BTreeMap::<_, Sum>::new();
