@@ -213,10 +213,10 @@ async fn amounts_that_are_none_are_refused_with_the_field() {
     let bench = Bench::new(Settings::default()).await;
     let nines = "9".repeat(65);
     let amounts = [
-        ("0", "zero"),
-        ("0.000", "zero"),
-        ("-0", "zero"),
-        ("-1", "negative"),
+        ("0", "greater than zero"),
+        ("0.000", "greater than zero"),
+        ("-0", "greater than zero"),
+        ("-1", "greater than zero"),
         ("1000000000000000001", "10^18"),
         ("99999999999999999999999999999999", "digits"),
         ("0.0000000000000000000000000000001", "digits"),

@@ -192,7 +192,7 @@ async fn an_unknown_name_or_a_limit_with_a_period_gets_one_hint() {
         ("template get gold".to_owned(), "see: quorate template list"),
         ("scope get n/e".to_owned(), "see: quorate scope list"),
         ("scope create n/e/w".to_owned(), "to create the missing parents too, add --parents"),
-        ("scope create acme/e/w".to_owned(), "from the top: quorate scope create acme/e"),
+        ("scope create acme/e/w".to_owned(), "add --parents"),
         ("scope create acmee/w".to_owned(), "did you mean acme?"),
     ] {
         let finished = shell.run(&words).await;

@@ -88,9 +88,9 @@ async fn a_key_outlives_failover_compaction_and_restart_and_its_events_verify() 
     }
     assert!(shell.answer(&verbs[3]).await.contains("until 2 h after the first attempt"));
     assert_eq!(shell.json("reserve acme:vcpus=20000 --key denied").await["replayed"], false);
-    shell.failure(&verbs[3].replace("+2h", "+3h"), 4, &["key reused", "\"loan\"", "another command"]).await;
+    shell.failure(&verbs[3].replace("+2h", "+3h"), 4, &["was used for another command", "\"loan\""]).await;
     for other in [format!("batch -f {two} --key each"), format!("batch -f {one} --atomic --key each")] {
-        shell.failure(&other, 4, &["key reused", "\"each\""]).await;
+        shell.failure(&other, 4, &["was used for another command", "\"each\""]).await;
     }
     // Only the denied request was decided again.
     assert_eq!(cluster.converge().await.0, revision + 2);
@@ -114,7 +114,7 @@ async fn a_table_can_be_repeated_although_its_first_run_changes_its_plan() {
     assert_eq!(shell.json(&by_key).await["replayed"], true);
     assert_eq!(shell.json("quota get other/ml vcpus").await["quota"]["policy"]["limit"]["amount"], "5");
     file("b.csv", "other/ml,vcpus,9\n");
-    shell.failure(&by_key, 4, &["key reused"]).await;
+    shell.failure(&by_key, 4, &["was used for another command"]).await;
 
     let line = r#"{"transfer_quota": {"resource": "vcpus", "from": "a/b", "to": "a/c", "amount": 1, "until_from_now_ms": 5}}"#;
     let refused = shell.run(&format!("batch -f {}", file("c.jsonl", line))).await;
@@ -141,7 +141,7 @@ async fn every_verb_of_a_hold_takes_its_key_in_place_of_the_number() {
     );
     let then = shell.answer(&format!("hold get --hold-key pod/1 --at {}", reserved["revision"])).await;
     assert!(then.contains("key pod/1"), "{then}");
-    shell.failure("release --hold-key pod/1", 4, &["closed"]).await;
+    shell.failure("release --hold-key pod/1", 4, &["was released"]).await;
     for verb in ["release", "hold get"] {
         shell.failure(&format!("{verb} --hold-key pod/2"), 1, &["no live hold", "pod/2"]).await;
         shell.failure(&format!("{verb} 4 --hold-key pod/1"), 2, &[]).await;
@@ -177,7 +177,7 @@ async fn the_status_warns_of_tables_that_the_settings_make_too_small() {
 
     shell.answer("cluster settings --request-capacity 5000 --key-capacity 10 --key room").await;
     let late = client.reserve(early, reserve("")).await.expect_err("it stays forgotten");
-    assert!(late.to_string().contains("expired"), "{late}");
+    assert!(late.to_string().contains("too old"), "{late}");
     shell.answer("reserve acme:vcpus=1 --key second").await;
     shell.answer("cluster status").await;
 }

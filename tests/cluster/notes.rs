@@ -100,11 +100,11 @@ async fn the_advice_behind_a_hold_that_can_be_renewed_names_no_time() {
         shell.answer(words).await;
     }
     let denial = shell.run("reserve o:vcpus=1").await.stderr;
-    assert!(denial.contains("wait in the queue"), "{denial}");
-    assert!(!denial.contains("fits at") && !denial.contains("wait until"), "{denial}");
+    assert!(denial.contains("to wait: add --wait"), "{denial}");
+    assert!(!denial.contains("fits at"), "{denial}");
     shell.answer("release --hold-key job").await;
     shell.answer("reserve o:vcpus=8 --ttl 10m --for 3h").await;
-    shell.failure("reserve o:vcpus=1", 3, &["fits at", "wait until"]).await;
+    shell.failure("reserve o:vcpus=1", 3, &["fits at"]).await;
 }
 
 #[tokio::test(flavor = "multi_thread")]

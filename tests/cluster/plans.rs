@@ -57,7 +57,7 @@ async fn compare_apply_export_and_prune(count: usize) {
     // Only what differs is sent: the root, and the tenants that go.
     let fewer = write(&shell, "fewer.yaml", &tenants(count - 3, 2));
     let reused = run(format!("apply --prune -f {fewer} --key import")).await;
-    assert!(reused.code == Some(4) && reused.stderr.contains("key reused"), "{reused:?}");
+    assert!(reused.code == Some(4) && reused.stderr.contains("was used for another command"), "{reused:?}");
     let pruned = run(format!("apply --prune -f {fewer}")).await;
     assert!(pruned.stdout.starts_with("applied: 7 changes"), "{pruned:?}");
     let repeat = run(format!("apply -f {file} --key import")).await;
@@ -121,7 +121,11 @@ async fn pruning_is_atomic_repeatable_and_spares_what_an_export_cut_off() {
     let shallow = write(&shell, "shallow.yaml", &shell.answer("export acme --depth 1").await);
     shell.answer(&format!("diff --prune -f {shallow}")).await;
     shell
-        .failure(&format!("apply --prune -f {}", write(&shell, "empty.yaml", "scopes: []")), 2, &["nothing"])
+        .failure(
+            &format!("apply --prune -f {}", write(&shell, "empty.yaml", "scopes: []")),
+            2,
+            &["plan is empty"],
+        )
         .await;
 
     let file = write(&shell, "plan.yaml", "scopes:\n- path: acme\n- {path: acme/ml, template: free}\n");

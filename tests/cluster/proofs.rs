@@ -119,7 +119,7 @@ async fn events_that_were_let_go_are_gone_from_every_disk_and_the_rest_is_proven
     );
     let again = shell.answer(&format!("events compact --through {through}")).await;
     assert!(again.starts_with("nothing to change"), "{again}");
-    shell.failure(&format!("events compact --through {}", revision + 100), 2, &["--through: "]).await;
+    shell.failure(&format!("events compact --through {}", revision + 100), 2, &["--through is "]).await;
     shell
         .failure("events list --from 2", 1, &[&format!("events up to revision {through} were removed")])
         .await;

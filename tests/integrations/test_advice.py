@@ -52,7 +52,7 @@ class Tenant:
                 self.followed["borrow"] += 1
             asks = [shlex.split(line) for line in re.findall(r"(?:to ask for more|once that is approved): quorate (.*)", denial)]
             if not asks:
-                assert re.search(r"\n  to |waiting can help|fits at", denial), denial
+                assert re.search(r"\n  to |administrator|waiting can help|fits at", denial), denial
                 return denial
             for ask in asks:
                 _, _, scope, resource, amount, *flags = ask

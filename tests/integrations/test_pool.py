@@ -101,7 +101,7 @@ def test_the_guide_borrows_reclaims_waits_and_books(node: Nodes, tmp_path: Path)
     assert re.search(r"(?m)^share +guaranteed 16, borrowed 12, idle 0", output), output
     assert re.search(r"(?m)^standing +firm, entitled, claimant", output), output
     for text in (
-        "a preemptible request would fit",
+        "to borrow: add --preemptible",
         "preempted with notice until",
         "reached its deadline",
         "denied: pool/vision/ada  concurrent_gpus  hard limit 32",

@@ -128,11 +128,13 @@ def requirements(page):
 
 
 def command_breaks(old, new):
+    # Only the first page lists the global options.
+    shared = [it for it in arguments(new["quorate"]) if it[0] not in ("--key", "-V", "--version")]
     for verb, page in old.items():
         if verb not in new:
             yield f"{verb}: removed"
             continue
-        kept = {argument[0]: set(promises(*argument)) for argument in arguments(new[verb])}
+        kept = {argument[0]: set(promises(*argument)) for argument in [*shared, *arguments(new[verb])]}
         for name, *rest in arguments(page):
             if name not in kept:
                 yield f"{verb} {name}: removed"

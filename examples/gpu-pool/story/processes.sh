@@ -25,7 +25,7 @@ for team in vision speech; do create_key $team consumer pool/$team; done
 
 tell "Ada wants 24 H100s, 8 more than vision's guarantee. Only a preemptible job may borrow them."
 show --exit 123 vision run pool/vision/ada:{h100,concurrent}_gpus=24 -- true
-printed "a preemptible request would fit"
+printed "to borrow: add --preemptible"
 submit vision/ada sweep 24 --preemptible
 sweep=$!
 job_says sweep "starts with"

@@ -94,7 +94,7 @@ async fn idempotency_keys_and_hold_keys_survive_a_restore() {
     let again = new.json("reserve acme:memory_gb=2 --key pod").await;
     assert_eq!((&again["hold_id"], &again["replayed"]), (&first["hold_id"], &true.into()));
     assert_eq!(new.json("quota adjust acme memory_gb 5 --key raise").await["replayed"], true);
-    new.failure("reserve acme:memory_gb=3 --key pod", 4, &["key reused"]).await;
+    new.failure("reserve acme:memory_gb=3 --key pod", 4, &["was used for another command"]).await;
     new.answer("release --hold-key pod").await;
     assert_eq!(held(&new).await, "0");
 }

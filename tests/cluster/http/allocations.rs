@@ -162,6 +162,10 @@ async fn a_problem_gives_times_as_dates() {
     quota(&http, "acme", 1).await;
     let (mut body, past) = (memory("acme", 1), "2020-01-01T00:00:00.000Z");
     body["end_time"] = past.into();
-    let problem = http.post("/api/v1/quotas/reservations", body).await.problem(400, "MALFORMED", past);
+    let problem = http.post("/api/v1/quotas/reservations", body).await.problem(
+        400,
+        "MALFORMED",
+        "end_time is in the past (the time is now 20",
+    );
     assert!(!problem.to_string().contains("1577836800000"), "{problem}");
 }

@@ -56,7 +56,7 @@ async fn a_quota_is_created_read_changed_and_deleted_under_its_version() {
         [("GET", ""), ("DELETE", ""), ("PATCH", r#"{"limit": 1}"#), ("PUT", r#"{"limit": 1}"#)]
     {
         http.send(method, path, body).await.problem(404, "UNKNOWN_QUOTA", "acme");
-        http.send(method, "/api/v1/quotas/nonsense", body).await.problem(404, "UNKNOWN_QUOTA", "no id");
+        http.send(method, "/api/v1/quotas/nonsense", body).await.problem(404, "UNKNOWN_QUOTA", "not an id");
     }
 }
 

@@ -50,6 +50,13 @@ pub(crate) fn remedies(quota: &v1::QuotaStanding) -> Vec<String> {
     lines.iter().map(|line| format!("  {}", one_line(line))).collect()
 }
 
+/// The sentences of the node's advice that repeat neither the denial nor its remedies.
+fn remarks(advice: &str) -> Option<String> {
+    let is_news = |sentence: &&str| !sentence.starts_with("You can") && !sentence.starts_with("To get more");
+    let remarks: String = advice.split_inclusive(". ").filter(is_news).collect();
+    (!remarks.is_empty()).then(|| format!("  {}", one_line(remarks.trim_end())))
+}
+
 /// The questions to ask should a request be denied: about each scope, resource and amount.
 pub(crate) fn questions<'a>(
     lines: impl Iterator<Item = [&'a str; 3]>,
@@ -112,12 +119,7 @@ pub(crate) async fn after_denial(
                 if told.len() == known {
                     continue;
                 }
-                let open = (quota.open_increase_id > 0).then(|| {
-                    format!("  the request for more (increase {}) awaits a decision", quota.open_increase_id)
-                });
-                let last_resort = (quota.remedies.is_empty() && open.is_none())
-                    .then(|| "  to get more: contact an administrator".to_owned());
-                for line in remedies(quota).into_iter().chain(open).chain(last_resort) {
+                for line in remedies(quota).into_iter().chain(remarks(&quota.advice)) {
                     if !lines.contains(&line) {
                         lines.push(line);
                     }
