@@ -264,7 +264,7 @@ def test_bad_input_is_explained(vision: Namespace, live_kube: Kube) -> None:
         (gang(1, 1, priority="high"), 'quorate.io/priority: "high" is not a 32-bit integer'),
         (gang(1, 1, preemptible="yes"), 'quorate.io/preemptible: "yes" is not true or false'),
         (gang(1, 1, booking=0), 'quorate.io/booking: "0" is not the id of a booking'),
-        (gang(1, 1, booking=1, priority=1), "cannot be combined with"),
+        (gang(1, 1, booking=1, priority=1), "does not go with"),
         (gang(4001, 1), "at most 4000 pods"),
         (gang(1, 1) | {"metadata": {"name": "a", "labels": {QUEUE: "main"}}}, '"main" is not true or false'),
     ]:

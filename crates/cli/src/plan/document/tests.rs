@@ -190,7 +190,7 @@ fn what_is_said_twice_is_refused_with_its_place() {
     assert!(problem.contains("is given twice") && problem.contains("column"), "{problem}");
     let line = r#"{"reserve": {}, "commit": {}}"#;
     let problem = parse_json::<v1::BatchCommand>(line).expect_err("two commands");
-    assert!(problem.contains("beside reserve"), "{problem}");
+    assert!(problem.contains("together with reserve"), "{problem}");
 }
 
 #[test]
