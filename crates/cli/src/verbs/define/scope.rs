@@ -242,7 +242,7 @@ async fn create_parents(context: &mut Context<'_>, path: &str) -> Result<(), Fai
     for (end, _) in path.rmatch_indices('/') {
         match client.get_scope(&path[..end]).await {
             Err(ClientError::Rejected { status, .. }) if status.code() == Code::NotFound => {
-                missing.push(&path[..end])
+                missing.push(&path[..end]);
             }
             // The command itself reports a malformed path or a missing permission.
             Ok(_) | Err(ClientError::Rejected { .. }) => break,
