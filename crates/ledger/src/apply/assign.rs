@@ -6,7 +6,8 @@ use quorate_base::reason;
 
 use super::Recorder;
 use crate::automation::{Assignment, Named, Source};
-use crate::command::{Action, Consume, CreateScope, DeleteQuota, MAX_LINES, Reserve};
+use crate::command::{Action, CancelSchedule, Consume, CreateScope, DeleteQuota, MAX_LINES, Reserve};
+use crate::decide::quota::tier_change::TierChange;
 use crate::decide::quota::{automatic, exceptions};
 use crate::event::{AutomationEvent, RuleApplied};
 use crate::{
@@ -101,12 +102,27 @@ impl Recorder<'_> {
             // Taking the quotas away would lift the scope's limits.
             None => after.quotas = known,
             Some(template) => {
+                let former = before
+                    .template()
+                    .filter(|name| **name != template.name && self.state.has(rules::TIERS_END_RAISES))
+                    .and_then(|name| self.state.template(name))
+                    .cloned();
                 for (resource, policy) in &template.quotas {
+                    let change = former
+                        .as_ref()
+                        .and_then(|it| it.policy(*resource))
+                        .map(|old| TierChange { old, new: policy });
                     let is_manual = !before.owns(*resource)
                         && (known.contains_key(resource)
                             || self.state.scope(scope).quota(*resource).is_some());
-                    let source = if is_manual { Source::Manual } else { self.set(scope, *resource, policy) };
+                    let stays_manual = is_manual
+                        && !change.is_some_and(|it| it.ends_manual_limit(self.state, scope, *resource));
+                    let source =
+                        if stays_manual { Source::Manual } else { self.set(scope, *resource, policy) };
                     after.quotas.insert(*resource, source);
+                    if let Some(change) = change.filter(|_| !stays_manual) {
+                        self.cancel_outgrown_overrides(scope, *resource, change);
+                    }
                 }
                 for resource in
                     known.into_keys().filter(|id| before.owns(*id) && template.policy(*id).is_none())
@@ -138,6 +154,19 @@ impl Recorder<'_> {
             self.record(decision.edited(|details| details.exceptions = exceptions));
         }
         source
+    }
+
+    fn cancel_outgrown_overrides(&mut self, id: ScopeId, resource: ResourceId, change: TierChange<'_>) {
+        let scope = self.state.scope(id);
+        let (path, name) = (scope.path.clone(), self.state.resource(resource).name.clone());
+        for id in change.outgrown_overrides(scope, resource) {
+            let command =
+                CancelSchedule { scope: path.clone(), resource: name.clone(), id, if_version: None };
+            // An override that cannot end stays, and the command's notes name it.
+            if let Ok(decision) = decide::command(self.context(), &Action::CancelSchedule(command).into()) {
+                self.record(decision);
+            }
+        }
     }
 
     /// Whether the quota is gone. A lock or a schedule was put there by hand, and keeps it. So does debt, which a

@@ -296,11 +296,28 @@ pub(crate) fn delete(cx: Context<'_>, command: &DeleteScope) -> Decided {
         return Err(refusal(reason::HAS_WAITERS, problem));
     }
     check_unbooked(state, scope)?;
+    if state.has(rules::LOCKS_KEEP_SCOPES) {
+        check_no_lock_is_escaped(state, scope)?;
+    }
     Ok(Decision::plain(Body::ScopeDeleted {
         scope: scope.id,
         path: scope.path.clone(),
         below: state.subtree(scope.id).skip(1).map(|scope| scope.id).collect(),
     }))
+}
+
+/// The next request of a blocked user would create their scope again, without the lock.
+fn check_no_lock_is_escaped(state: &State, top: &Scope) -> Result<(), Rejection> {
+    if state.auto_create_cap(&top.path).is_none() && !state.has_creator_above(top) {
+        return Ok(());
+    }
+    let lock = state.subtree(top.id).find_map(|scope| {
+        scope.accounts().iter().find_map(|account| {
+            let lock = account.quota.as_ref()?.lock.as_deref()?;
+            Some((quota_name(state, scope, account.resource), lock.clone()))
+        })
+    });
+    lock.map_or(Ok(()), |lock| Err(Rejection::Locked(vec![lock])))
 }
 
 /// What was spent stays with the ancestors, unless a live hold could still correct it.

@@ -129,12 +129,13 @@ impl State {
             let size = sizes.entry(place).or_default();
             *size = size.plus(Size::only(self.is_cost(budget), self.sum(budget, units)));
         }
+        let enrolled_by = if self.has(rules::BACKDATED_ENROLLMENTS) { date } else { counted_at };
         let mut lines = Vec::with_capacity(sizes.len());
         for (place @ (scope, resource), size) in sizes {
             let items = event.details.items.iter().filter(|it| (it.key.scope, it.key.priced) == place);
             let items = items.filter(|item| item.cost > Decimal::ZERO && self.is_cost(item.key.budget));
             let is_billed =
-                self.money.customer_of(&self.tree, scope).is_some_and(|(_, it)| it.since <= counted_at);
+                self.money.customer_of(&self.tree, scope).is_some_and(|(_, it)| it.since <= enrolled_by);
             let mut line = ChargeLine {
                 unit_price: items.map(|item| item.unit_price).min(),
                 labels: self.money.pricing_labels(&self.tree, scope, resource, || self.labels_of(event)),

@@ -169,7 +169,10 @@ impl<'a> Outlook<'a> {
     /// Starts a waiter if it fits beside the blocked claimants.
     fn start(&mut self, waiter: &Waiter, time: LogTime, [claimed, head]: &[Demand; 2]) -> bool {
         let state = self.cx.state;
-        if !self.short(waiter, self.all.clone().with(claimed, 1), time).is_empty()
+        // In an overdrawn pool, the loads can show room for a claimant that is still waiting for its victims.
+        let awaits_victims = time <= self.cx.now && state.victims_of(waiter.id).next().is_some();
+        if awaits_victims
+            || !self.short(waiter, self.all.clone().with(claimed, 1), time).is_empty()
             || !self.passes_firm_formula(waiter, time, head)
         {
             return false;

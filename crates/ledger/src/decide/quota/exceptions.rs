@@ -82,7 +82,7 @@ pub(crate) fn over_template(
     (overlaid(quota, template, &kept), (kept != *exceptions).then(|| kept.into()))
 }
 
-fn is_downgrade(old: &Policy, new: &Policy) -> bool {
+pub(super) fn is_downgrade(old: &Policy, new: &Policy) -> bool {
     new.effective().is_some() && (old.effective().is_none() || old.ends_increases(new).is_some())
 }
 

@@ -10,6 +10,7 @@ pub(crate) mod pending;
 pub(crate) mod place;
 pub(crate) mod policy;
 pub(super) mod schedule;
+pub(crate) mod tier_change;
 pub(super) mod transfer;
 
 use std::sync::Arc;

@@ -55,6 +55,7 @@ impl Rule {
 struct Node {
     kind: Word,
     tier: Word,
+    template: Option<Word>,
     rules: BTreeMap<Word, Rule>,
     limits: BTreeMap<Word, u64>,
     sources: BTreeMap<Word, Source>,
@@ -115,7 +116,10 @@ impl World<'_> {
 
     /// Whether a limit changed.
     fn assign(&mut self, path: &str) -> bool {
-        let Some((.., template)) = self.winner(path) else { return false };
+        let winner = self.winner(path).map(|(.., template)| template);
+        let former = std::mem::replace(&mut self.node(path).template, winner);
+        let former = former.filter(|_| former != winner && self.run.state.version() >= 17);
+        let Some(template) = winner else { return false };
         let before = self.nodes[path].limits.clone();
         for resource in RESOURCES {
             let (least, most) = self.range(path, resource);
@@ -124,6 +128,16 @@ impl World<'_> {
                 .sources
                 .remove(resource)
                 .map_or(before.contains_key(resource), |it| it == Source::Manual);
+            let old = former.and_then(|former| self.templates[former].get(resource));
+            let ends_raise = match (old, before.get(resource), self.templates[template].get(resource)) {
+                (Some(old), Some(manual), Some(new)) => {
+                    is_manual && manual > old && (new < old || new >= manual)
+                }
+                _ => false,
+            };
+            if ends_raise {
+                self.tally.count("raise ended");
+            }
             let source = match self.templates[template].get(resource) {
                 None => {
                     if !is_manual && node.limits.remove(resource).is_some() {
@@ -131,7 +145,7 @@ impl World<'_> {
                     }
                     continue;
                 }
-                Some(_) if is_manual => Source::Manual,
+                Some(_) if is_manual && !ends_raise => Source::Manual,
                 Some(&wanted) if wanted < least => Source::Blocked,
                 Some(&wanted) => {
                     node.limits.insert(resource, wanted.min(most));
@@ -398,6 +412,7 @@ fn every_scope_has_what_its_rule_says() {
         "scanned",
         "deleted by a rule",
         "given back",
+        "raise ended",
         "auto-created",
         "AUTO_CREATE_LIMIT",
         "unknown",
