@@ -230,12 +230,6 @@ impl Waiter {
         self.terms.scheduling.priority
     }
 
-    /// The highest priority that it may preempt. Where priority is shared, a firm request also outranks its equals.
-    pub(crate) fn max_outranked(&self, tree: &Tree) -> i64 {
-        let outranks_equals = self.is_firm() && tree.priority_team(self.home()).is_some();
-        i64::from(self.priority()) - i64::from(!outranks_equals)
-    }
-
     pub(crate) fn turn(&self) -> Turn {
         Turn { priority: Reverse(self.priority()), id: self.id }
     }

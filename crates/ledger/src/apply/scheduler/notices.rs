@@ -109,9 +109,7 @@ impl Run<'_> {
         state.pool.notices(state.root_of(claimant.home())).any(|(id, notice)| {
             let priority = state.preemptible(id).map(|it| it.priority);
             let is_spared = match notice.cause {
-                Some(NoticeCause::Priority) => {
-                    priority.map(i64::from) > Some(claimant.max_outranked(&state.tree))
-                }
+                Some(NoticeCause::Priority) => priority >= Some(claimant.priority()),
                 Some(NoticeCause::Guest) => priority > Some(claimant.priority()),
                 _ => false,
             };

@@ -268,7 +268,7 @@ impl<'a> Search<'a> {
         let open: Vec<_> = lines()
             .filter(|it| is_at_home && (self.is_below_full(*it) || self.gains_by_priority(*it)))
             .collect();
-        let filter = Filter { max_priority: self.waiter.max_outranked(&self.state.tree), ..Filter::ANY };
+        let filter = Filter { max_priority: i64::from(self.waiter.priority()) - 1, ..Filter::ANY };
         open.into_iter().find_map(|line| match self.team {
             Some(_) => self.teammate(line, filter),
             None => self.own(line, filter),

@@ -135,8 +135,7 @@ impl Judge {
                 model.path(line).take_while(|it| *it != after.side(line, claimant).0).all(borrows)
             });
             ensure!(is_borrower, "a hold within its guarantee is no victim of another scope", victim.id);
-            let is_outranked = victim.priority
-                < claimant.priority + i32::from(claimant.is_firm && after.shares_priority(claimant));
+            let is_outranked = victim.priority < claimant.priority;
             if self.appointed.get(&id).is_some_and(|appointed| self.admitted[&victim.id] > *appointed) {
                 self.count("an evicted guest");
             } else if after.has_scope_of(victim, claimant)
