@@ -103,6 +103,35 @@ async fn a_tenant_whose_plans_never_end_blocks_no_other() {
 }
 
 #[tokio::test(flavor = "multi_thread")]
+async fn holds_with_only_spent_budget_do_not_use_up_the_hold_limit() {
+    let (_cluster, admin) = closed(HTTP).await;
+    admin.ok("CreateScope", json!({"path": "one"})).await;
+    admin.ok("SetQuota", set_quota("one", "memory_gb", 9)).await;
+    admin.ok("SetQuota", set_quota("one", "api_calls", 100)).await;
+    admin.ok("UpdateClusterSettings", json!({"settings": {"hold_limit": 8}})).await;
+    let service = admin.key("service", "consumer", "one").await;
+    let call = json!([{"scope": "one", "resource": "api_calls", "amount": "1"}]);
+    service.ok("Reserve", json!({"job": "capacity", "lines": memory("one", 1), "commit": true})).await;
+    service.ok("Reserve", json!({"job": "held", "lines": call})).await;
+    service.ok("Reserve", json!({"job": "named", "lines": call, "commit": true, "name": "order-1"})).await;
+    for job in ["1", "2", "3", "4", "5"] {
+        service.ok("Reserve", json!({"job": job, "lines": call, "commit": true})).await;
+    }
+
+    let jobs = eventually("the oldest spent hold is released", async || {
+        let listed = admin.ok("ListHolds", json!({})).await;
+        let jobs: Vec<_> =
+            listed["holds"].as_array()?.iter().map(|hold| text(&hold["job"]).to_owned()).collect();
+        (jobs.len() < 8).then_some(jobs)
+    })
+    .await;
+    assert_eq!(jobs, ["capacity", "held", "named", "2", "3", "4", "5"]);
+    let quota = admin.ok("GetQuota", json!({"scope": "one", "resource": "api_calls"})).await;
+    assert_eq!(quota["quota"]["counters"]["used"], "6");
+    service.ok("Reserve", json!({"lines": call, "commit": true})).await;
+}
+
+#[tokio::test(flavor = "multi_thread")]
 async fn the_keys_of_a_tenant_share_its_limits_and_go_with_it() {
     let (_cluster, admin) = closed("[http]\nlisten = \"127.0.0.1:0\"\n[auth]\nmax_watches = 1\n").await;
     admin

@@ -272,6 +272,7 @@ async fn serve(config: Config, parts: Parts, stop: impl Future<Output = ()>) -> 
     }
     tasks.spawn(crate::service::watch_findings(service.clone()));
     tasks.spawn(service.clone().delete_idle_scopes());
+    tasks.spawn(service.clone().release_spent_holds());
     let mut serving =
         tokio::spawn(serve_clients(&config, &protection, clients, web, service, health.clone(), finished));
     tasks.spawn(health.clone().probe(Arc::clone(&node)));

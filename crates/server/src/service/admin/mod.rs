@@ -3,5 +3,6 @@
 pub(super) mod archive;
 mod audit;
 mod cluster;
+mod spent_holds;
 mod unused_ids;
 mod upgrade;
