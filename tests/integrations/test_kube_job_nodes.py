@@ -132,6 +132,22 @@ def test_an_owner_reclaims_in_place_of_waiting_for_missing_gpus(live_kube, node,
     assert withheld(pool) == 0
 
 
+def test_a_job_that_fits_no_node_is_blocked_and_preempts_nothing(live_kube, node, rack, only_rack):
+    rack(2, 2, 2, 2)
+    connected(live_kube, node, "--follow-nodes=pool")
+    node.run("quota", "set", "pool", GPUS, "--notice", "0s")
+    borrower = Job(live_kube.namespace("pool/vision"), rack_job(4, 2, preemptible=True))
+    borrower.runs(4)
+    speech = live_kube.namespace("pool/speech")
+    large, mistyped = Job(speech, rack_job(1, 3)), rack_job(1, 1)
+    large.shows("Blocked: .*asks for 3 nvidia.com/gpu, and no node")
+    mistyped["spec"]["template"]["spec"]["nodeSelector"] = {"rack": "typo"}
+    Job(speech, mistyped).shows("Blocked: .*no node that matches its nodeSelector")
+    assert not events(node, "--kind", "preempted")
+    rack(3)
+    large.runs(1)
+
+
 def test_a_service_whose_node_dies_reclaims_from_a_borrower(live_kube, node, rack, only_rack):
     rack(2)
     connected(live_kube, node, "--follow-nodes=pool")

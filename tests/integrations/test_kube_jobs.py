@@ -354,6 +354,21 @@ def test_admitted_jobs_run_on_while_the_ledger_is_down(pool: Pool, vision: Names
     pool.uses(4)
 
 
+def test_a_running_job_keeps_its_pods_when_its_namespace_gets_a_first_scope(pool: Pool, live_kube: Kube) -> None:
+    namespace = live_kube.namespace(None)
+    job = Job(namespace, gang(2, 1))
+    job.runs(2)
+    job.shows("Admitted: no quota applies")
+    pods = {pod["metadata"]["uid"] for pod in job.pods()}
+    namespace.map_to("pool/vision")
+    job.patch(metadata={"annotations": {"resync": "now"}})
+    job.shows("Admitted: its pods draw on hold")
+    pool.uses(2)
+    assert {pod["metadata"]["uid"] for pod in job.pods()} == pods
+    job.finish()
+    pool.uses(0)
+
+
 def test_a_job_outlasts_a_rename_and_a_mistyped_scope(pool: Pool, vision: Namespace, node: Nodes) -> None:
     job = Job(vision, gang(3, 1))
     job.runs(3)

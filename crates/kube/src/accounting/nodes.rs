@@ -27,7 +27,7 @@ use crate::ledger::plan::{self, Desired, Step};
 use crate::ledger::renewal_timer::part_over_ms;
 use crate::model::gpu_types::is_gpu;
 use crate::model::kind::Kind;
-use crate::model::node::Node;
+use crate::model::node::{Node, plugin_gpus};
 use crate::model::node_filter::Term;
 use crate::model::usage::{self, Amounts, growth, scopes};
 
@@ -100,6 +100,23 @@ impl NodeFollower {
     /// Whether more of a hold's GPUs are granted than the nodes have.
     pub(crate) fn is_overdrawn(&self, hold: &v1::Hold) -> bool {
         hold.lines.iter().any(|line| self.overdrawn().contains(&line.resource))
+    }
+
+    /// Refuses a pod with GPUs that fits no node. It would preempt other work, and then never start. Without
+    /// `--follow-nodes` an autoscaler may add such a node, and the nodes are not listed.
+    pub(crate) fn check_fit(&self, size: &Amounts) -> Result<(), Error> {
+        let gpus: Vec<_> = plugin_gpus(size)
+            .map(|(name, count)| format!("{count} {}", name.trim_start_matches("requests.")))
+            .collect();
+        if gpus.is_empty()
+            || self.nodes().as_ref().is_none_or(|nodes| nodes.values().any(|node| node.could_fit(size)))
+        {
+            return Ok(());
+        }
+        Err(Error::Invalid(format!(
+            "one pod asks for {}, and no node that matches its nodeSelector has that many",
+            gpus.join(" and ")
+        )))
     }
 
     pub(crate) async fn check_setup(&self) -> Result<(), Error> {

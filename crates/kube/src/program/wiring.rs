@@ -210,6 +210,7 @@ impl Wiring {
             catalog: self.catalog.clone(),
             supply: self.supply.clone(),
             standbys: self.standbys.clone(),
+            nodes: self.nodes.clone(),
         };
         Arc::new(Queue {
             kind,

@@ -7,6 +7,7 @@ use quorate_client::{Client, v1};
 
 use super::budget::Budgets;
 use super::terms::{Terms, is_draw};
+use crate::accounting::nodes::NodeFollower;
 use crate::accounting::standby::Standbys;
 use crate::accounting::supply::{Choice, GpuSupply};
 use crate::common::error::Error;
@@ -50,6 +51,7 @@ pub(crate) struct DemandResolver {
     pub catalog: Arc<Catalog>,
     pub supply: Arc<GpuSupply>,
     pub standbys: Arc<Standbys>,
+    pub nodes: Arc<NodeFollower>,
 }
 
 impl DemandResolver {
@@ -65,6 +67,7 @@ impl DemandResolver {
     }
 
     pub(super) async fn demand(&self, pod_set: &PodSet) -> Result<Demand, Error> {
+        pod_set.sizes.keys().try_for_each(|size| self.nodes.check_fit(size))?;
         let demand = Box::pin(self.stated_demand(pod_set)).await?;
         let Some(service) = pod_set.service.as_ref().filter(|_| !demand.is_empty()) else {
             return Ok(demand);

@@ -300,7 +300,11 @@ impl JobStep<'_> {
             return Ok(Some(RECHECK));
         }
         let epoch = now.listed.epoch_id;
-        if let Some(job) = now.active_job().filter(|_| grant.epoch != epoch && now.lacks_hold(grant)) {
+        let is_lost = grant.epoch != epoch && now.lacks_hold(grant);
+        let has_first_scope = grant.scope.is_none() && now.scope.is_some() && grant.slots > 0;
+        // In both cases the pods run already, so they get a forced hold and are not stopped.
+        if let Some(job) = now.active_job().filter(|_| is_lost || has_first_scope) {
+            let scope = grant.scope.clone().or_else(|| now.scope.clone());
             let (key, terms) = (
                 self.gang.holds.restored_key(&record.attempt_id(), epoch),
                 job.terms(&self.gang.queue.config).unwrap_or_default(),
@@ -308,11 +312,9 @@ impl JobStep<'_> {
             let amounts = share(&self.gang.queue.catalog, &grant.size, grant.slots)?;
             let hold_id = match now.holds.iter().find(|hold| hold.key == key) {
                 Some(hold) => Some(hold.hold_id),
-                None => {
-                    Box::pin(self.gang.requests.restore(key, grant.scope.as_ref(), amounts, terms)).await?
-                }
+                None => Box::pin(self.gang.requests.restore(key, scope.as_ref(), amounts, terms)).await?,
             };
-            record.grant = Some(Grant { hold_id, epoch, ..grant.clone() });
+            record.grant = Some(Grant { hold_id, epoch, scope, ..grant.clone() });
             return self.gang.records.store(&mut record).await.map(|_| AGAIN);
         }
         let Some(job) = now.active_job() else {
