@@ -32,3 +32,23 @@ fn cost_reports_survive_where_their_events_are_gone() {
     });
     with_nodes(folder.path(), stopped_ms + 600_000, async |nodes| check(nodes).await);
 }
+
+#[test]
+fn free_use_counts_only_after_the_migrated_sums_whether_spent_or_refunded() {
+    let stopped_ms = fs::read_to_string(fixture("compacted-16/stopped_ms")).expect("the time");
+    let folder = restore(&fixture("compacted-16/ledger.backup"));
+    with_nodes(folder.path(), stopped_ms.trim().parse().expect("a number"), async |nodes| {
+        let counted_calls = async || {
+            let report = nodes.ask(0, &["cost", "report", "demo-llm", "--by", "resource"]).await.remove(0);
+            let mut rows = report["rows"].as_array().expect("rows").iter();
+            rows.find(|row| row["group"] == "api_calls").expect("a row")["quantities"]["api_calls"].clone()
+        };
+        nodes.upgrade_from(16).await;
+        nodes.command("quota set demo-llm api_calls unlimited", 0).await;
+        nodes.command("consume demo-llm/search:api_calls=2", 0).await;
+        let old = nodes.command("consume demo-llm/search:api_calls=5 --used-at 2027-01-05", 0).await;
+        assert_eq!(counted_calls().await, "2");
+        nodes.command(&format!("refund --charge {}", old["charge_id"]), 0).await;
+        assert_eq!(counted_calls().await, "2");
+    });
+}

@@ -34,8 +34,8 @@ use std::collections::BTreeMap;
 
 use prost::Message as _;
 use quorate_base::planted::{Bug, planted};
-use quorate_codec::Corrupt;
 use quorate_codec::event::stored::Happened;
+use quorate_codec::{Corrupt, keys};
 use quorate_ledger::value::version::Version;
 use quorate_ledger::{HoldId, LogTime, Revision, ScopeId};
 use quorate_proto::storage::v1::{CostHold, UpkeepCursor};
@@ -110,6 +110,10 @@ fn expired(views: &Views<'_>) -> Result<Expired, ProjectionError> {
     Ok(views.message::<UpkeepCursor>(&[EXPIRED])?.unwrap_or_default().into())
 }
 
+fn first_unmigrated_minute(views: &Views<'_>) -> Result<u64, ProjectionError> {
+    Ok(views.get(&[MIGRATED])?.and_then(|bytes| keys::number(&bytes)).unwrap_or(0))
+}
+
 /// The first minute of the first month that has a sum.
 fn first_month(views: &Views<'_>) -> Result<Option<u64>, ProjectionError> {
     let mut first = None;
@@ -171,8 +175,14 @@ impl Costs {
         let accounts = Accounts::of(event.touched, budgets)?;
         let spent = if consumer.is_some() { accounts.spent(&message, reported_cost)? } else { Lines::new() };
         let consumer = String::from_utf8_lossy(consumer.unwrap_or_default());
-        for (refunded, lines) in accounts.settle(&message, spent)? {
+        for (refunded, mut lines) in accounts.settle(&message, spent)? {
             let minute = refunded.map_or_else(|| message.spent_at(event.time), |charge| charge.date) / MINUTE;
+            if minute < event.time / MINUTE && minute < first_unmigrated_minute(views)? {
+                // Migrated sums lack free use, so a refund of it would leave a negative quantity.
+                lines.retain(|(_, article), figures| {
+                    !matches!(article, Article::Resource(_, None)) || !figures.cost.is_zero()
+                });
+            }
             let mut pairs: BTreeMap<&str, &str> = BTreeMap::new();
             let pricing = refunded.iter().flat_map(|charge| charge.pricing_labels);
             let named = labels.iter().chain(pricing).map(|(name, value)| (name.as_str(), value.as_str()));

@@ -7,7 +7,7 @@
 use std::collections::{BTreeMap, BTreeSet};
 use std::ops::Range;
 
-use quorate_codec::{Corrupt, keys};
+use quorate_codec::Corrupt;
 use quorate_ledger::value::Sum;
 use quorate_ledger::{LogTime, ResourceId, ScopeId};
 use quorate_store::Read;
@@ -16,8 +16,8 @@ use super::labels::Cardinality;
 use super::periods::{Expired, Grain, cover};
 use super::placements::{self, Lineage};
 use super::{
-    ABOUT, Article, Figures, MIGRATED, MINUTE, UNIQUE_SUMS, expired, figures, first_month, key, number_in,
-    sums,
+    ABOUT, Article, Figures, MINUTE, UNIQUE_SUMS, expired, figures, first_month, first_unmigrated_minute,
+    key, number_in, sums,
 };
 use crate::projection::ProjectionError;
 use crate::projection::views::Views;
@@ -65,7 +65,7 @@ impl<'a> Report<'a> {
 
     /// Before this time, sums come from an earlier format, which had only cost and priced quantities. 0 if none do.
     pub fn migrated_until(&self) -> Result<LogTime, ProjectionError> {
-        Ok(self.views.get(&[MIGRATED])?.and_then(|bytes| keys::number(&bytes)).unwrap_or(0) * MINUTE)
+        Ok(first_unmigrated_minute(&self.views)? * MINUTE)
     }
 
     /// The name that a scope had when it was last charged as a child of this one.
