@@ -27,6 +27,7 @@ class Certificate:
         hosts: Sequence[str] = (),
         usages: Sequence[str] = tuple(USAGES),
         days: tuple[int, int] = (-1, 365),
+        address: str = "127.0.0.1",
     ) -> None:
         self.name = x509.Name.from_rfc4514_string(name and f"CN={name}")
         self.secret = ec.generate_private_key(ec.SECP256R1())
@@ -42,7 +43,7 @@ class Certificate:
             .add_extension(x509.AuthorityKeyIdentifier.from_issuer_public_key(signer.secret.public_key()), False)
         )
         if hosts:
-            names = [*map(x509.DNSName, hosts), x509.IPAddress(ipaddress.ip_address("127.0.0.1"))]
+            names = [*map(x509.DNSName, hosts), x509.IPAddress(ipaddress.ip_address(address))]
             builder = builder.add_extension(x509.SubjectAlternativeName(names), critical=not name)
             builder = builder.add_extension(x509.ExtendedKeyUsage(USAGES[it] for it in usages if it in USAGES), False)
         self.pem = builder.sign(signer.secret, hashes.SHA256()).public_bytes(Encoding.PEM).decode()

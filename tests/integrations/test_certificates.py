@@ -38,6 +38,7 @@ def test_a_renewal_that_peers_would_refuse_is_not_adopted(tmp_path: Path) -> Non
             (ISSUER.for_node(1, usages=["server auth"]), "lacks the extended key usage clientAuth"),
             (ISSUER.for_node(1, usages=["client auth"]), "lacks the extended key usage serverAuth"),
             (ISSUER.for_node(1).alone(), "an intermediate certificate is missing"),
+            (ISSUER.for_node(1, address="127.0.0.2"), "lacks the host 127.0.0.1"),
             (OTHER_CA.for_node(1), "CN=other"),
             (Certificate("root").for_node(1), "is signed by another CA"),
             (ISSUER.for_node(1, days=EXPIRED), "tls.certificate expired at"),

@@ -54,7 +54,9 @@ impl BackupSettings {
         let mut problems = Vec::new();
         let mut add = |key: &str, problem: String| problems.push((format!("backup.{key}"), problem));
         let is_folder = self.bucket().is_none();
-        if destination.is_empty() || (is_folder && destination.contains("://")) {
+        if destination.is_empty()
+            || (is_folder && (destination.contains("://") || destination.starts_with("s3:")))
+        {
             add("destination", format!("is {destination:?}; use a folder, or s3://BUCKET/PREFIX"));
         } else if is_folder && data_dir != Path::new("") && Path::new(destination).starts_with(data_dir) {
             add("destination", "lies within data_dir and would be lost with it; use another disk".to_owned());
@@ -128,7 +130,9 @@ mod tests {
         {
             assert_eq!(faulted(good), [""; 0]);
         }
-        for bad in ["", "s3://", "s3:///x", "s3://my vault/x", "s3://b//x", "gs://bucket", "/data/backups"] {
+        for bad in
+            ["", "s3:/b", "s3://", "s3:///x", "s3://my vault/x", "s3://b//x", "gs://bucket", "/data/backups"]
+        {
             assert_eq!(faulted(&format!("destination = '{bad}'")), ["backup.destination"], "{bad}");
         }
         assert_eq!(

@@ -157,8 +157,7 @@ async fn an_archive_in_a_bucket_verifies() {
     let shell = Shell::new(&cluster);
     let s3 = S3::start(shell.directory.path()).await;
     let endpoint = format!("AWS_ENDPOINT_URL={}", s3.endpoint);
-    let under =
-        ["env", "AWS_ACCESS_KEY_ID=access", "AWS_SECRET_ACCESS_KEY=secret", "AWS_ALLOW_HTTP=true", &endpoint];
+    let under = ["env", "AWS_ACCESS_KEY_ID=access", "AWS_SECRET_ACCESS_KEY=secret", &endpoint];
     cluster.nodes[0].under = under.map(str::to_owned).into();
     archive::configure(&mut cluster, "[archive]\ndestination = 's3://vault/events'\ninterval_ms = 1000")
         .await;

@@ -50,6 +50,8 @@ async fn two_commands_replace_a_lost_node_on_its_address_while_clients_are_serve
     let mut lost = site.cluster.nodes.pop().unwrap();
     lost.kill();
     health_becomes(&site, 5, "node 3").await;
+    site.failure("cluster replace 3 --node-id 4", "start it first").await;
+    assert_eq!(members(&site).await, [(1, true), (2, true), (3, true)]);
     let new = start_new(&site, lost.successor(4), "").await;
     // Even the first token, whose hash it has: that may have been revoked.
     let options = ClientOptions { timeout: std::time::Duration::from_secs(2), ..ClientOptions::default() };
@@ -66,6 +68,15 @@ async fn two_commands_replace_a_lost_node_on_its_address_while_clients_are_serve
     site.failure("cluster add --node-id 3 --client-address a:1 --peer-address a:2", "was removed").await;
     health_becomes(&site, 0, "3 of 3").await;
     assert_eq!(members(&site).await, [(1, true), (2, true), (4, true)]);
+
+    site.answer("cluster settings --hold-limit 1").await;
+    site.answer("quota set acme vcpus 1").await;
+    site.answer("auth key create tenant --role consumer --scope acme").await;
+    site.answer("reserve acme:vcpus=1 --key job").await;
+    health_becomes(&site, 5, "acme has 1 of 1 holds").await;
+    site.answer("release --hold-key job").await;
+    site.answer("cluster remove 4").await;
+    health_becomes(&site, 5, "fewer than 3 voters").await;
 
     site.cluster.nodes.iter_mut().for_each(Node::kill);
     health_becomes(&site, 1, "unavailable").await;

@@ -78,6 +78,10 @@ impl Destination {
         if let Some(endpoint) = &settings.s3_endpoint {
             s3 = with_endpoint(s3, endpoint);
         }
+        let endpoint = s3
+            .get_config_value(&AmazonS3ConfigKey::S3Endpoint)
+            .or_else(|| s3.get_config_value(&AmazonS3ConfigKey::Endpoint));
+        s3 = s3.with_allow_http(endpoint.is_some_and(|endpoint| endpoint.starts_with("http://")));
         if settings.s3_checksum {
             s3 = s3.with_checksum_algorithm(Checksum::SHA256);
         }
@@ -208,7 +212,7 @@ fn with_endpoint(mut s3: AmazonS3Builder, endpoint: &str) -> AmazonS3Builder {
         }
         s3 = s3.with_config(key, endpoint);
     }
-    s3.with_allow_http(endpoint.starts_with("http://"))
+    s3
 }
 
 /// The S3 client panics on a value that does not fit into a URL or a header, such as a secret with a line break.

@@ -17,6 +17,9 @@ const MAX_LIFETIME_MS: u64 = 150 * DAY_MS;
 /// A key with a shorter lifetime is meant to expire.
 const MIN_LIFETIME_MS: u64 = 7 * DAY_MS;
 
+/// The warning outlasts the expiry, or it would end just as the key's client is locked out.
+const EXPIRED_WARNING_MS: u64 = 7 * DAY_MS;
+
 #[derive(Debug, Clone, Copy, PartialEq, Eq, PartialOrd, Ord)]
 pub enum BoundKind {
     Keys,
@@ -83,11 +86,12 @@ impl BoundSurvey {
     fn api_keys(&mut self, state: &State, now: LogTime) {
         for principal in state.directory.iter() {
             if let Some(key) = &principal.key
-                && let Some(end) = key.expires_at.filter(|end| *end > now)
+                && let Some(end) = key.expires_at.filter(|end| end.saturating_add(EXPIRED_WARNING_MS) > now)
                 && end.saturating_sub(key.created_at) >= MIN_LIFETIME_MS
             {
                 let limit = end.saturating_sub(key.created_at).min(MAX_LIFETIME_MS).div_ceil(1_000);
-                let fill = Fill { used: limit.saturating_sub((end - now).div_ceil(1_000)), limit };
+                let fill =
+                    Fill { used: limit.saturating_sub(end.saturating_sub(now).div_ceil(1_000)), limit };
                 self.offer(BoundKind::ApiKeyLifetime, fill, || principal.name.to_string());
             }
         }

@@ -59,6 +59,10 @@ fn describe(kind: BoundKind, Bound { subject, fill: fill @ Fill { used, limit } 
             );
             (super::idempotency::KEYS, warning)
         }
+        // The count stops at the limit, which auto-create can pass.
+        BoundKind::Scopes if used >= limit => {
+            ("scopes", setting("scopes or more", "its tenants cannot create more", "scope-limit"))
+        }
         BoundKind::Scopes => ("scopes", setting("scopes", "its tenants cannot create more", "scope-limit")),
         BoundKind::Holds => ("holds", setting("holds", "its tenants cannot reserve", "hold-limit")),
         BoundKind::Waiters => ("waiters", setting("waiters", "its tenants cannot queue", "waiter-limit")),
@@ -74,10 +78,13 @@ fn describe(kind: BoundKind, Bound { subject, fill: fill @ Fill { used, limit } 
             ("auto_create", warning)
         }
         BoundKind::ApiKeyLifetime => {
-            let left = span_text((limit - used) * 1_000);
+            let expires = match limit - used {
+                0 => "has expired".to_owned(),
+                seconds => format!("expires in {}", span_text(seconds * 1_000)),
+            };
             let warning = format!(
-                "the API key {subject} expires in {left}. To keep it: quorate auth key rotate {subject} --overlap 1h \
-                 --expires DURATION"
+                "the API key {subject} {expires}. To keep it: quorate auth key rotate {subject} --overlap 1h \
+                 --expires DURATION. Otherwise revoke it"
             );
             ("api_key_lifetime", warning)
         }

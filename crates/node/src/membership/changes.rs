@@ -101,7 +101,7 @@ impl MemberChanges {
                 "node {id} was removed; give the new node an id that was never used"
             )));
         }
-        check_addresses(&self.context, id, &member, "member.")?;
+        check_address_form(&member, "member.")?;
         let node = self.status.of(id, &member, false).await;
         if node.role() == v1::Role::Unreachable {
             let problem = node.problem;
@@ -117,6 +117,8 @@ impl MemberChanges {
                  directory"
             )));
         }
+        // Last, so that `cluster replace` learns of every other obstacle before it frees the address.
+        check_addresses(&self.context, id, &member, "member.")?;
         // From now on it is this node alone: one without its data has another key.
         member.verifier_key = node.verifier_key;
         self.changed(self.context.raft.add_learner(id, member, false), deadline).await
@@ -233,21 +235,28 @@ pub(super) fn check_addresses(
         let others = metrics.membership_config.nodes().filter(|(other, _)| **other != id);
         others.flat_map(|(_, other)| [other.client_address.clone(), other.peer_address.clone()]).collect()
     };
-    for (field, address) in
-        [("client_address", &member.client_address), ("peer_address", &member.peer_address)]
-    {
-        let invalid = |problem: &str| {
-            Error::new(ErrorKind::Invalid, format!("{prefix}{field} is {address:?}; {problem}"))
-        };
-        match address.rsplit_once(':') {
-            Some((host, port)) if !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0) => {}
-            _ => return Err(invalid("host:port is needed, with a port from 1 to 65535")),
-        }
-        if taken.contains(address) {
-            return Err(invalid("another node has this address"));
-        }
-    }
-    Ok(())
+    check_address_form(member, prefix)?;
+    check_each_address(member, prefix, "another node has this address", |address| !taken.contains(address))
+}
+
+fn check_address_form(member: &Member, prefix: &str) -> Result<(), Error> {
+    check_each_address(member, prefix, "host:port is needed, with a port from 1 to 65535", |address| {
+        address
+            .rsplit_once(':')
+            .is_some_and(|(host, port)| !host.is_empty() && port.parse::<u16>().is_ok_and(|port| port != 0))
+    })
+}
+
+fn check_each_address(
+    member: &Member,
+    prefix: &str,
+    problem: &str,
+    is_valid: impl Fn(&str) -> bool,
+) -> Result<(), Error> {
+    let addresses = [("client_address", &member.client_address), ("peer_address", &member.peer_address)];
+    addresses.into_iter().find(|(_, address)| !is_valid(address)).map_or(Ok(()), |(field, address)| {
+        Err(Error::new(ErrorKind::Invalid, format!("{prefix}{field} is {address:?}; {problem}")))
+    })
 }
 
 type Change = openraft::raft::ClientWriteResponse<quorate_engine::raft::TypeConfig>;

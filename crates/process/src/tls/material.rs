@@ -245,6 +245,18 @@ impl Material {
         defects
     }
 
+    /// Fails if `old` was valid for the host at which clients reach the node, and this is not.
+    pub(super) fn check_keeps_host(&self, old: &Self, client_address: &str) -> Result<(), String> {
+        let (Some(key), Some((host, _))) = (self.shown, client_address.rsplit_once(':')) else {
+            return Ok(());
+        };
+        let names_host = |it: &Self| it.files.certificates(key).map(|chain| verify::names(&chain[0], host));
+        if names_host(old)? && !names_host(self)? {
+            return Err(format!("tls.{key} lacks the host {host}, at which clients reach this node"));
+        }
+        Ok(())
+    }
+
     /// Fails on a defect that `old` lacks. One that both have must not block the renewal of another file.
     pub(super) fn check_against(&self, old: &Self, is_alone: bool, now_ms: u64) -> Result<(), String> {
         let mut known = old.defects(now_ms);

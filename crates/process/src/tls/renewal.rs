@@ -53,6 +53,9 @@ impl Tls {
         let new = build(files)?;
         let is_alone = matches!(&members[..], [only] if only.node_id == self.node_id);
         new.check_against(&old, is_alone, SystemClock.now_ms())?;
+        if let Some(own) = members.iter().find(|member| member.node_id == self.node_id) {
+            new.check_keeps_host(&old, &own.client_address)?;
+        }
         // Only the peer's verdict counts: a CA that the operator withdraws must not stay trusted for a peer's sake.
         let trial = build(new.files.also_trusting(&old.files))?;
         let Some(refusal) = self.refusal(net, &members, &trial).await else {

@@ -4,10 +4,10 @@ use std::sync::Arc;
 use std::time::Duration;
 
 use quorate_describe::utc;
-use rustls::client::WebPkiServerVerifier;
 use rustls::client::danger::ServerCertVerifier as _;
+use rustls::client::{WebPkiServerVerifier, verify_server_name};
 use rustls::pki_types::{CertificateDer, ServerName, UnixTime};
-use rustls::server::WebPkiClientVerifier;
+use rustls::server::{ParsedCertificate, WebPkiClientVerifier};
 use rustls::{CertificateError, RootCertStore};
 
 use super::material::{parse, provider, validity_ms};
@@ -46,6 +46,13 @@ pub(super) fn for_clients(chain: &[CertificateDer<'_>], now_ms: u64) -> Result<(
         leaf.extended_key_usage().ok()?.map(|usage| usage.value.server_auth || usage.value.any)
     });
     if may_serve == Some(false) { Err(lacks("serverAuth")) } else { Ok(()) }
+}
+
+pub(super) fn names(leaf: &CertificateDer<'_>, host: &str) -> bool {
+    match (ParsedCertificate::try_from(leaf), ServerName::try_from(host.trim_matches(['[', ']']))) {
+        (Ok(leaf), Ok(name)) => verify_server_name(&leaf, &name).is_ok(),
+        _ => false,
+    }
 }
 
 pub(super) fn in_date(der: &CertificateDer<'_>, now_ms: u64) -> Result<(), String> {

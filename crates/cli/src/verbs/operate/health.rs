@@ -4,6 +4,7 @@ use quorate_client::{Client, ClientError, v1};
 use serde_json::json;
 
 use super::cluster::problems;
+use super::settings;
 use crate::call::context::Context;
 use crate::call::failure::{DIFFERS, ERROR, Failure};
 
@@ -30,16 +31,24 @@ pub(super) async fn run(context: &mut Context<'_>) -> Result<(), Failure> {
             found.push(format!("node {id}: {problem}"));
         }
     }
+    let bounds = settings::newest(&nodes).into_iter().flat_map(|node| &node.bounds);
+    found.extend(bounds.map(|bound| bound.warning.clone()).filter(|warning| !warning.is_empty()));
+    let voters = nodes.iter().filter(|node| node.voter).count();
+    if nodes.len() > 1 && (1..3).contains(&voters) {
+        found.push(
+            "the cluster has fewer than 3 voters, so it stops if one fails; add or promote a node".to_owned(),
+        );
+    }
     let answering = nodes.iter().filter(|node| node.role() != v1::Role::Unreachable).count();
     let (health, code, summary) = match outage {
         Some(cause) => ("unavailable", ERROR, cause),
         None => {
             let (health, code) = if found.is_empty() { ("healthy", 0) } else { ("degraded", DIFFERS) };
-            (
-                health,
-                code,
-                format!("the cluster has a quorum, and {answering} of {} nodes answer", nodes.len()),
-            )
+            let summary = match nodes.len() {
+                1 => "the cluster's only node answers; nothing is replicated".to_owned(),
+                all => format!("the cluster has a quorum, and {answering} of {all} nodes answer"),
+            };
+            (health, code, summary)
         }
     };
     if context.output.is_json() {

@@ -3,7 +3,7 @@
 use std::time::Duration;
 
 use clap::Args;
-use quorate_client::{Client, v1};
+use quorate_client::{Client, ClientError, v1};
 use serde_json::json;
 
 use super::health::confirm_quorum;
@@ -72,6 +72,7 @@ impl ReplaceArgs {
             // No two members share an address. Otherwise the old one stays until the new one has caught up.
             if shares_address(&old_member, &new) {
                 self.check_stopped(old)?;
+                check_only_address_is_taken(client, &new).await?;
                 client.remove_node(*old_id).await?;
                 is_removed = true;
                 context.output.note(&format!(
@@ -130,6 +131,14 @@ impl ReplaceArgs {
                 _ => tokio::time::sleep(POLL_INTERVAL).await,
             }
         }
+    }
+}
+
+/// A removal cannot be undone, so the new node must be ready before it. The leader checks the shared address last.
+async fn check_only_address_is_taken(client: &Client, new: &v1::Member) -> Result<(), ClientError> {
+    match client.add_node(new.clone()).await {
+        Err(ClientError::Rejected { status, .. }) if status.code() == tonic::Code::InvalidArgument => Ok(()),
+        answer => answer.map(drop),
     }
 }
 
