@@ -4,7 +4,6 @@ resources:
   - {name: cached_tokens, unit: token, kind: budget}
   - {name: tokens, unit: token, kind: budget}
 prices:
-  - {resource: cost_usd, scope: llm, amount: 0%}
   - {resource: input_tokens, amount: required}
   - {resource: output_tokens, amount: required}
   - {resource: cached_tokens, amount: required}
