@@ -138,12 +138,16 @@ def test_a_job_that_fits_no_node_is_blocked_and_preempts_nothing(live_kube, node
     node.run("quota", "set", "pool", GPUS, "--notice", "0s")
     borrower = Job(live_kube.namespace("pool/vision"), rack_job(4, 2, preemptible=True))
     borrower.runs(4)
+    rack(0)
     speech = live_kube.namespace("pool/speech")
     large, mistyped = Job(speech, rack_job(1, 3)), rack_job(1, 1)
     large.shows("Blocked: .*asks for 3 nvidia.com/gpu, and no node")
     mistyped["spec"]["template"]["spec"]["nodeSelector"] = {"rack": "typo"}
     Job(speech, mistyped).shows("Blocked: .*no node that matches its nodeSelector")
     assert not events(node, "--kind", "preempted")
+    outside = Job(live_kube.namespace(None), rack_job(1, 5))
+    outside.shows("Admitted")
+    outside.delete()
     rack(3)
     large.runs(1)
 

@@ -25,6 +25,9 @@ pub use self::replay::replayed_denial;
 use self::stored::reworded;
 pub use self::time::{distance, span_text, utc};
 
+/// Ends the refusal of a member's address. `cluster replace` tells this refusal from the others by it.
+pub const ADDRESS_TAKEN: &str = "another node has this address";
+
 /// All of it in one line: "denied: acme/ml  memory_gb  hard limit 20, …".
 pub fn sentence(rejection: &v1::Rejection) -> String {
     let reasons = reasons(rejection).iter().map(|it| it.trim_start()).collect::<Vec<_>>().join("; ");

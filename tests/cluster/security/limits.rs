@@ -111,6 +111,10 @@ async fn holds_with_only_spent_budget_do_not_use_up_the_hold_limit() {
     admin.ok("UpdateClusterSettings", json!({"settings": {"hold_limit": 8}})).await;
     let service = admin.key("service", "consumer", "one").await;
     let call = json!([{"scope": "one", "resource": "api_calls", "amount": "1"}]);
+    admin.ok("CreateScope", json!({"path": "two"})).await;
+    admin.ok("SetQuota", set_quota("two", "api_calls", 1)).await;
+    let other = json!([{"scope": "two", "resource": "api_calls", "amount": "1"}]);
+    admin.ok("Reserve", json!({"job": "other tree", "lines": other, "commit": true})).await;
     service.ok("Reserve", json!({"job": "capacity", "lines": memory("one", 1), "commit": true})).await;
     service.ok("Reserve", json!({"job": "held", "lines": call})).await;
     service.ok("Reserve", json!({"job": "named", "lines": call, "commit": true, "name": "order-1"})).await;
@@ -122,10 +126,10 @@ async fn holds_with_only_spent_budget_do_not_use_up_the_hold_limit() {
         let listed = admin.ok("ListHolds", json!({})).await;
         let jobs: Vec<_> =
             listed["holds"].as_array()?.iter().map(|hold| text(&hold["job"]).to_owned()).collect();
-        (jobs.len() < 8).then_some(jobs)
+        (jobs.len() < 9).then_some(jobs)
     })
     .await;
-    assert_eq!(jobs, ["capacity", "held", "named", "2", "3", "4", "5"]);
+    assert_eq!(jobs, ["other tree", "capacity", "held", "named", "2", "3", "4", "5"]);
     let quota = admin.ok("GetQuota", json!({"scope": "one", "resource": "api_calls"})).await;
     assert_eq!(quota["quota"]["counters"]["used"], "6");
     service.ok("Reserve", json!({"lines": call, "commit": true})).await;

@@ -51,6 +51,10 @@ async fn two_commands_replace_a_lost_node_on_its_address_while_clients_are_serve
     lost.kill();
     health_becomes(&site, 5, "node 3").await;
     site.failure("cluster replace 3 --node-id 4", "start it first").await;
+    let same_client = format!("cluster replace 3 --node-id 4 --client-address {}", lost.client_address());
+    site.failure(&format!("{same_client} --peer-address localhost"), "host:port is needed").await;
+    let taken = site.cluster.nodes[0].member().peer_address;
+    site.failure(&format!("{same_client} --peer-address {taken}"), "node 1 has one of").await;
     assert_eq!(members(&site).await, [(1, true), (2, true), (3, true)]);
     let new = start_new(&site, lost.successor(4), "").await;
     // Even the first token, whose hash it has: that may have been revoked.

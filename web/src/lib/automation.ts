@@ -13,7 +13,11 @@ export const SOURCES: Record<QuotaSource, { label: string; tone: Tone; why?: str
     tone: "danger",
     why: "Limits below, bookings, loans, a lock or on_reduce refused the change.",
   },
-  manual: { label: "set by hand", tone: "info", why: "Rules leave it alone until the template is applied by hand." },
+  manual: {
+    label: "set by hand",
+    tone: "info",
+    why: "It stays until the template is applied, or a change of tier ends it.",
+  },
 };
 
 /** The patched fields that lie over a template. */

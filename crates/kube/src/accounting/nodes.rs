@@ -27,7 +27,7 @@ use crate::ledger::plan::{self, Desired, Step};
 use crate::ledger::renewal_timer::part_over_ms;
 use crate::model::gpu_types::is_gpu;
 use crate::model::kind::Kind;
-use crate::model::node::{Node, plugin_gpus};
+use crate::model::node::Node;
 use crate::model::node_filter::Term;
 use crate::model::usage::{self, Amounts, growth, scopes};
 
@@ -102,21 +102,30 @@ impl NodeFollower {
         hold.lines.iter().any(|line| self.overdrawn().contains(&line.resource))
     }
 
-    /// Refuses a pod with GPUs that fits no node. It would preempt other work, and then never start. Without
-    /// `--follow-nodes` an autoscaler may add such a node, and the nodes are not listed.
-    pub(crate) fn check_fit(&self, size: &Amounts) -> Result<(), Error> {
-        let gpus: Vec<_> = plugin_gpus(size)
-            .map(|(name, count)| format!("{count} {}", name.trim_start_matches("requests.")))
-            .collect();
-        if gpus.is_empty()
-            || self.nodes().as_ref().is_none_or(|nodes| nodes.values().any(|node| node.could_fit(size)))
-        {
+    /// Refuses a pod of the pool whose GPUs fit no node. It would preempt other work, and then never start. Outside the
+    /// pool, an autoscaler may still add such a node.
+    pub(crate) fn check_fit(&self, scope: &str, size: &Amounts) -> Result<(), Error> {
+        let nodes = self.nodes();
+        let Some(nodes) =
+            nodes.as_ref().filter(|_| self.pool.as_ref().is_some_and(|pool| is_within(scope, pool)))
+        else {
             return Ok(());
+        };
+        for (name, count) in size.iter().filter(|(name, count)| is_gpu(name) && !count.is_zero()) {
+            let Some(resource) = name.strip_prefix("requests.") else { continue };
+            let selected = nodes.values().filter(|node| node.is_selected_by(size));
+            // While its device plugin restarts, a node reports 0.
+            if selected
+                .filter_map(|node| node.gpus().remove(name))
+                .max()
+                .is_none_or(|most| !most.is_zero() && most < *count)
+            {
+                return Err(Error::Invalid(format!(
+                    "one pod asks for {count} {resource}, and no node that matches its nodeSelector has that many"
+                )));
+            }
         }
-        Err(Error::Invalid(format!(
-            "one pod asks for {}, and no node that matches its nodeSelector has that many",
-            gpus.join(" and ")
-        )))
+        Ok(())
     }
 
     pub(crate) async fn check_setup(&self) -> Result<(), Error> {
@@ -213,11 +222,9 @@ impl NodeFollower {
         let Some(nodes) = nodes.as_ref().filter(|_| self.cache.listed_at(&Kind::Pod).is_some()) else {
             return Ok(None);
         };
-        let (mut held, prefix) = (BTreeMap::<_, Amounts>::new(), format!("{pool}/"));
+        let mut held = BTreeMap::<_, Amounts>::new();
         for (scope, pod) in self.cache.gpu_pods() {
-            if let Some(placement) =
-                pod.placement.as_ref().filter(|_| scope == pool || scope.starts_with(&prefix))
-            {
+            if let Some(placement) = pod.placement.as_ref().filter(|_| is_within(&scope, pool)) {
                 let gpus = pod.amounts.iter().filter(|(name, _)| is_gpu(name));
                 let gpus = gpus.map(|(name, count)| (name.clone(), *count)).collect();
                 usage::add(held.entry(placement.node.clone()).or_default(), gpus);
@@ -310,6 +317,10 @@ impl NodeFollower {
             ..Default::default()
         })
     }
+}
+
+fn is_within(scope: &str, pool: &str) -> bool {
+    scope.strip_prefix(pool).is_some_and(|rest| rest.is_empty() || rest.starts_with('/'))
 }
 
 fn insert(nodes: &mut Nodes, node: Node) {

@@ -1,7 +1,6 @@
 //! The fields that are read of a node.
 
 use quorate_base::values::kubernetes::quantity;
-use rust_decimal::Decimal;
 use serde::Deserialize;
 
 use super::gpu_types::is_gpu;
@@ -43,13 +42,10 @@ impl Node {
             && self.status.conditions.iter().any(|it| it.kind == "Ready" && it.status == "True")
     }
 
-    /// Whether a pod of this size could run here once the node is empty and usable.
-    pub(crate) fn could_fit(&self, size: &Amounts) -> bool {
-        let (own, labels) = (self.gpus(), scopes::of_selector(&self.metadata.labels));
-        // While its device plugin restarts, a node reports 0.
-        let has = |name, count| own.get(name).is_some_and(|own| own.is_zero() || own >= count);
-        plugin_gpus(size).all(|(name, count)| has(name, count))
-            && size.keys().all(|name| scopes::selected_label(name).is_none() || labels.contains_key(name))
+    /// Whether it has the labels that a pod of this size selects.
+    pub(crate) fn is_selected_by(&self, size: &Amounts) -> bool {
+        let labels = scopes::of_selector(&self.metadata.labels);
+        size.keys().all(|name| scopes::selected_label(name).is_none() || labels.contains_key(name))
     }
 
     /// Its GPUs, as the requests of a pod that takes them all.
@@ -58,9 +54,4 @@ impl Node {
         let requests = all.filter_map(|(name, amount)| Some((format!("requests.{name}"), quantity(amount)?)));
         requests.filter(|(name, _)| is_gpu(name)).collect()
     }
-}
-
-/// The GPUs of a pod that a device plugin provides.
-pub(crate) fn plugin_gpus(size: &Amounts) -> impl Iterator<Item = (&String, &Decimal)> {
-    size.iter().filter(|(name, count)| name.starts_with("requests.") && is_gpu(name) && !count.is_zero())
 }

@@ -67,7 +67,9 @@ impl DemandResolver {
     }
 
     pub(super) async fn demand(&self, pod_set: &PodSet) -> Result<Demand, Error> {
-        pod_set.sizes.keys().try_for_each(|size| self.nodes.check_fit(size))?;
+        if let Some(scope) = &pod_set.scope {
+            pod_set.sizes.keys().try_for_each(|size| self.nodes.check_fit(scope, size))?;
+        }
         let demand = Box::pin(self.stated_demand(pod_set)).await?;
         let Some(service) = pod_set.service.as_ref().filter(|_| !demand.is_empty()) else {
             return Ok(demand);

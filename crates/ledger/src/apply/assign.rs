@@ -121,7 +121,7 @@ impl Recorder<'_> {
                         if stays_manual { Source::Manual } else { self.set(scope, *resource, policy) };
                     after.quotas.insert(*resource, source);
                     if let Some(change) = change.filter(|_| !stays_manual) {
-                        self.cancel_outgrown_overrides(scope, *resource, change);
+                        self.end_overrides(scope, *resource, change);
                     }
                 }
                 for resource in
@@ -156,10 +156,10 @@ impl Recorder<'_> {
         source
     }
 
-    fn cancel_outgrown_overrides(&mut self, id: ScopeId, resource: ResourceId, change: TierChange<'_>) {
+    fn end_overrides(&mut self, id: ScopeId, resource: ResourceId, change: TierChange<'_>) {
         let scope = self.state.scope(id);
         let (path, name) = (scope.path.clone(), self.state.resource(resource).name.clone());
-        for id in change.outgrown_overrides(scope, resource) {
+        for id in change.ended_overrides(scope, resource) {
             let command =
                 CancelSchedule { scope: path.clone(), resource: name.clone(), id, if_version: None };
             // An override that cannot end stays, and the command's notes name it.

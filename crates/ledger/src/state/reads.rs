@@ -148,6 +148,7 @@ delegate! { impl:
 
 delegate! { #[doc(hidden)] impl:
     pub fn resource_from(text: &str) -> Option<&Name> = tree;
+    pub fn root_of(scope: ScopeId) -> ScopeId = tree;
     pub fn find_scope(id: ScopeId) -> Option<&Scope> = tree;
     pub fn live_hold(id: HoldId) -> Option<&PackedHold> = holds;
     pub fn live_holds_from(id: HoldId) -> impl Iterator<Item = &PackedHold> = holds;
@@ -179,7 +180,6 @@ delegate! { impl:
     pub(crate) fn zero(resource: ResourceId) -> Amount = tree;
     pub(crate) fn id_of(path: &Path) -> ScopeId = tree;
     pub(crate) fn path_of(id: ScopeId) -> Option<&Path> = tree;
-    pub(crate) fn root_of(scope: ScopeId) -> ScopeId = tree;
     pub(crate) fn taken_at(place: Place) -> i128 = tree;
     pub(crate) fn path_history(at: Option<ScopeId>) -> PathHistory = tree;
     pub(crate) fn period_length(scope: ScopeId, resource: ResourceId) -> PeriodLength = tree;

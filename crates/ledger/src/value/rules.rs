@@ -194,7 +194,7 @@ pub(crate) const NEAREST_REFUNDS: Since = Since(17);
 pub(crate) const SOFT_RAISES: Since = Since(17);
 /// A locked scope cannot be deleted if auto-create would bring it back without the lock.
 pub(crate) const LOCKS_KEEP_SCOPES: Since = Since(17);
-/// A change of tier ends the raises by hand that the new tier replaces.
+/// A change of tier ends the limits set by hand that the new tier replaces.
 pub(crate) const TIERS_END_RAISES: Since = Since(17);
 /// Usage that is backdated to before an enrollment is on no statement.
 pub(crate) const BACKDATED_ENROLLMENTS: Since = Since(17);

@@ -236,7 +236,7 @@ pub(super) fn check_addresses(
         others.flat_map(|(_, other)| [other.client_address.clone(), other.peer_address.clone()]).collect()
     };
     check_address_form(member, prefix)?;
-    check_each_address(member, prefix, "another node has this address", |address| !taken.contains(address))
+    check_each_address(member, prefix, quorate_describe::ADDRESS_TAKEN, |address| !taken.contains(address))
 }
 
 fn check_address_form(member: &Member, prefix: &str) -> Result<(), Error> {

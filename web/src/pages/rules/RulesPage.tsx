@@ -20,7 +20,7 @@ export function RulesPage() {
     <>
       <PageHeader
         title="Rules"
-        subtitle="A rule assigns a template to the scopes that match it. What was set by hand wins."
+        subtitle="A rule assigns a template to the scopes that match it. Within a tier, a limit that was set by hand wins."
       >
         {maySomewhere("quotas") && (
           <DialogButton primary dialog={<RuleDialog scope={may("quotas", scope) ? scope : home("quotas", scope)} />}>

@@ -21,7 +21,7 @@ pub(crate) const DEFAULT_CAP: &str = "1000";
 const PUT_HELP: &str = "\
 Of the rules that match a scope, the highest priority wins, then the nearest, then the first by name, with \
 'default' last. A patched field stays as an exception over each template. A quota whose limit was set by hand, \
-or that was deleted, stays so until `quorate template apply` gives it back. A change of tier can end a raise.";
+or that was deleted, stays so until `quorate template apply` gives it back. A change of tier can also end such a limit.";
 
 #[derive(Debug, Subcommand)]
 pub enum RuleCommand {

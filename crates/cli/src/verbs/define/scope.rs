@@ -28,6 +28,9 @@ pub enum ScopeCommand {
     /// Give a scope or a root another name; its holds and history follow
     Rename(RenameScopeArgs),
     /// Delete a scope that has no live holds
+    #[command(
+        after_help = "A locked scope is refused if auto-create would bring it back without the lock. Keep such a scope."
+    )]
     Delete(DeleteScopeArgs),
     /// Show one scope
     Get {

@@ -4,6 +4,7 @@ use std::time::Duration;
 
 use clap::Args;
 use quorate_client::{Client, ClientError, v1};
+use quorate_describe::ADDRESS_TAKEN;
 use serde_json::json;
 
 use super::health::confirm_quorum;
@@ -69,6 +70,14 @@ impl ReplaceArgs {
         let (old_member, mut is_removed) = (old.member.clone().unwrap_or_default(), false);
         if new.is_none() {
             let new = self.new_member(&old_member);
+            let mut others =
+                nodes.iter().filter_map(|node| node.member.as_ref()).filter(|it| it.node_id != *old_id);
+            if let Some(other) = others.find(|other| shares_address(other, &new)) {
+                return Err(Failure::Usage(format!(
+                    "node {} has one of the new node's addresses",
+                    other.node_id
+                )));
+            }
             // No two members share an address. Otherwise the old one stays until the new one has caught up.
             if shares_address(&old_member, &new) {
                 self.check_stopped(old)?;
@@ -137,7 +146,7 @@ impl ReplaceArgs {
 /// A removal cannot be undone, so the new node must be ready before it. The leader checks the shared address last.
 async fn check_only_address_is_taken(client: &Client, new: &v1::Member) -> Result<(), ClientError> {
     match client.add_node(new.clone()).await {
-        Err(ClientError::Rejected { status, .. }) if status.code() == tonic::Code::InvalidArgument => Ok(()),
+        Err(ClientError::Rejected { status, .. }) if status.message().contains(ADDRESS_TAKEN) => Ok(()),
         answer => answer.map(drop),
     }
 }

@@ -1,8 +1,8 @@
-//! Which raises by hand end when a scope changes tiers.
+//! Which limits that were set by hand end when a scope changes tiers.
 //!
-//! Suppose that a trial allows 1,000 calls, and support has raised a customer's limit to 2,000. An upgrade to 100,000
-//! must not leave the customer at 2,000, and neither must a downgrade to 0. An upgrade to 1,500 keeps the raise. A limit
-//! that was lowered by hand is a restriction, and always stays.
+//! Suppose that a tier allows 1,000 calls, and support has given a customer 2,000. An upgrade to 100,000 must not leave the
+//! customer at 2,000, and neither must a downgrade to 0. An upgrade to 1,500 keeps the raise. A limit that was lowered by
+//! hand is a restriction, and stays unless the new tier allows even less.
 
 use super::exceptions::is_downgrade;
 use crate::tree::Planned;
@@ -16,20 +16,23 @@ pub(crate) struct TierChange<'a> {
 }
 
 impl TierChange<'_> {
-    pub(crate) fn ends_manual_limit(self, state: &State, scope: ScopeId, resource: ResourceId) -> bool {
-        state.declared_policy(state.scope(scope), resource).is_some_and(|manual| {
-            is_above(&manual, self.old) && (is_downgrade(self.old, self.new) || !is_above(&manual, self.new))
-        })
+    fn ends(self, by_hand: &Policy) -> bool {
+        if is_above(by_hand, self.new) {
+            is_downgrade(self.old, self.new)
+        } else {
+            is_above(by_hand, self.old)
+        }
     }
 
-    /// The overrides that raised the old tier's limit, and would lower the new tier's.
-    pub(crate) fn outgrown_overrides(self, scope: &Scope, resource: ResourceId) -> Vec<Revision> {
+    pub(crate) fn ends_manual_limit(self, state: &State, scope: ScopeId, resource: ResourceId) -> bool {
+        state.declared_policy(state.scope(scope), resource).is_some_and(|manual| self.ends(&manual))
+    }
+
+    pub(crate) fn ended_overrides(self, scope: &Scope, resource: ResourceId) -> Vec<Revision> {
         let schedule = scope.quota(resource).into_iter().flat_map(Quota::schedule);
-        let outgrown = schedule.filter(|item| {
-            let Planned::Override { limit, .. } = item.plan else { return false };
-            is_above(&self.old.with_limit(limit), self.old) && is_above(self.new, &self.new.with_limit(limit))
-        });
-        outgrown.map(|item| item.id).collect()
+        let ended = schedule
+            .filter(|item| matches!(item.plan, Planned::Override { limit, .. } if self.ends(&self.old.with_limit(limit))));
+        ended.map(|item| item.id).collect()
     }
 }
 

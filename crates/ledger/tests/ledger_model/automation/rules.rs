@@ -131,7 +131,7 @@ impl World<'_> {
             let old = former.and_then(|former| self.templates[former].get(resource));
             let ends_raise = match (old, before.get(resource), self.templates[template].get(resource)) {
                 (Some(old), Some(manual), Some(new)) => {
-                    is_manual && manual > old && (new < old || new >= manual)
+                    is_manual && ((new < old && new < manual) || (old < manual && manual <= new))
                 }
                 _ => false,
             };

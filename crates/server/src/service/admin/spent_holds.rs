@@ -3,6 +3,7 @@
 //! A service that commits a budget often never releases the hold, because the release returns nothing. Such holds would
 //! reach the hold limit, and then nobody in that tenant could reserve.
 
+use std::collections::BTreeMap;
 use std::time::Duration;
 
 use futures_util::future::join_all;
@@ -35,30 +36,31 @@ impl Service {
         }
     }
 
-    /// All but the newest spent holds, which may take half of the hold limit.
+    /// In each tree, all but the newest spent holds, which may take half of the hold limit.
     async fn surplus_spent_holds(&self) -> Vec<HoldId> {
-        let (limit, live) = {
+        let (limit, fullest) = {
             let state = self.node.state();
-            let live: isize = state.trees().map(|root| state.hold_count(root.id)).sum();
-            (state.settings().get(Setting::HoldLimit), live.unsigned_abs())
+            let fullest = state.trees().map(|root| state.hold_count(root.id)).max().unwrap_or(0);
+            (state.settings().get(Setting::HoldLimit), fullest.unsigned_abs())
         };
         let kept = usize::try_from(limit / 2).unwrap_or(usize::MAX);
-        if limit == 0 || live <= kept || !self.node.is_leader() {
+        if limit == 0 || fullest <= kept || !self.node.is_leader() {
             return Vec::new();
         }
-        let (mut spent, mut next) = (Vec::new(), Some(0));
+        let (mut by_root, mut next) = (BTreeMap::<_, Vec<_>>::new(), Some(0));
         while let Some(from) = next {
             {
                 let state = self.node.state();
                 let mut holds = state.live_holds_from(from);
-                let chunk = holds.by_ref().take(SCAN_CHUNK);
-                spent.extend(chunk.filter(|hold| is_spent(&state, hold)).map(|hold| hold.id));
+                for hold in holds.by_ref().take(SCAN_CHUNK).filter(|hold| is_spent(&state, hold)) {
+                    let root = hold.lines.first().map(|line| state.root_of(line.scope));
+                    by_root.entry(root).or_default().push(hold.id);
+                }
                 next = holds.next().map(|hold| hold.id);
             }
             yield_now().await;
         }
-        spent.truncate(spent.len().saturating_sub(kept));
-        spent
+        by_root.values().flat_map(|spent| &spent[..spent.len().saturating_sub(kept)]).copied().collect()
     }
 }
 
