@@ -65,6 +65,8 @@ impl Run {
             [*units.unwrap() == "0", *money.unwrap() == "0"]
         });
         ledger.grant("scope acme/c/a/u");
+        // Use from before the enrollment is not billed, so no step may backdate that far.
+        ledger.now += 20 * DAY_MS;
         let ([has_no_units, is_prepaid], (purchases, cash, charges)) = (limits[0], Default::default());
         let (is_room, price) = ([has_no_units || is_prepaid, is_prepaid], Decimal::new(25, 1));
         Self { ledger, rng, price, is_prepaid, is_room, purchases, cash, charges, team: LEVELS[1] }
