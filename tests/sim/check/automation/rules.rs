@@ -1,9 +1,10 @@
 //! A scope has the limit of its rule, unless its quota was set or deleted by hand. Version 16 clamps it to those above.
+//! From version 17 on, a change of tier can end a limit that was set by hand.
 
 use std::collections::{BTreeMap, BTreeSet};
 
 use quorate::client::v1::event::Body;
-use quorate::client::v1::{AssignmentRule, Event, Policy};
+use quorate::client::v1::{AssignmentRule, Event, Policy, QuotaSource};
 
 use super::{Scope, Tree, limit};
 use crate::check::{Verdict, is_by_time};
@@ -14,6 +15,8 @@ pub(super) struct Rules {
     by_name: BTreeMap<String, AssignmentRule>,
     templates: BTreeMap<String, Option<Policy>>,
     by_hand: BTreeSet<u32>,
+    /// The template that each scope was last assigned.
+    tiers: BTreeMap<u32, String>,
     version: u32,
 }
 
@@ -33,7 +36,8 @@ impl Rules {
             Some(Body::QuotaSet(set)) if is_by_time(event) => {
                 let is_scaled = set.previous.as_ref().is_some_and(|policy| policy.autoscale.is_some());
                 if let Some(scope) = tree.0.get(&set.scope_id).filter(|_| !is_scaled)
-                    && (self.by_hand.contains(&set.scope_id) || self.winner(scope).is_none())
+                    && (self.by_hand.contains(&set.scope_id) && !self.tier_ends_limit(set.scope_id, scope)
+                        || self.winner(scope).is_none())
                 {
                     return Err(format!("{scope:?} was set by hand or has no rule, and is changed"));
                 }
@@ -43,6 +47,15 @@ impl Rules {
             }
             Some(Body::QuotaDeleted(deleted)) if !is_by_time(event) => {
                 self.by_hand.insert(deleted.scope_id);
+            }
+            Some(Body::RuleApplied(applied)) => {
+                if let Some((&id, _)) = tree.0.iter().find(|(_, scope)| scope.path == applied.scope) {
+                    let former = self.tiers.insert(id, applied.template.clone());
+                    let is_new_tier = self.version >= 17 && former.is_some_and(|it| it != applied.template);
+                    if is_new_tier && applied.quotas.iter().any(|it| it.source() != QuotaSource::Manual) {
+                        self.by_hand.remove(&id);
+                    }
+                }
             }
             Some(Body::TemplateApplied(applied)) => {
                 let rule = tree.0.get(&applied.scope_id).and_then(|scope| self.winner(scope));
@@ -67,6 +80,17 @@ impl Rules {
             }
         }
         Ok(())
+    }
+
+    /// A downgrade ends a limit above the new tier, and an upgrade ends a raise that it reaches.
+    fn tier_ends_limit(&self, id: u32, scope: &Scope) -> bool {
+        let limit_of = |name: &String| limit(self.templates.get(name)?.as_ref());
+        let (old, new) = (
+            self.tiers.get(&id).and_then(limit_of),
+            self.winner(scope).and_then(|it| limit_of(&it.template)),
+        );
+        let (Some(old), Some(new), Some(manual)) = (old, new, scope.limit) else { return false };
+        self.version >= 17 && if manual > new { new < old } else { manual > old }
     }
 
     fn winner(&self, scope: &Scope) -> Option<&AssignmentRule> {
