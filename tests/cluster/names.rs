@@ -174,7 +174,7 @@ mod upgrade {
             Some(0)
         );
         let refused = client.reserve(id, old).await.expect_err("its text is normalised now");
-        assert!(refused.to_string().contains("request id reused"), "{refused}");
+        assert!(refused.to_string().contains("used for another command"), "{refused}");
         assert_eq!(shell.json("hold list --job jo\u{308}b").await["holds"][0]["hold_id"], hold);
         shell.failure("scope create org/a --label note=a\u{202e}b", 2, &["bidirectional"]).await;
         for words in ["scope get org", "scope get org --output json", "export", "events export"] {
