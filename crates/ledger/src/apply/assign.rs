@@ -117,8 +117,11 @@ impl Recorder<'_> {
                             || self.state.scope(scope).quota(*resource).is_some());
                     let stays_manual = is_manual
                         && !change.is_some_and(|it| it.ends_manual_limit(self.state, scope, *resource));
-                    let source =
-                        if stays_manual { Source::Manual } else { self.set(scope, *resource, policy) };
+                    let source = if stays_manual {
+                        Source::Manual
+                    } else {
+                        self.set(scope, *resource, policy, change)
+                    };
                     after.quotas.insert(*resource, source);
                     if let Some(change) = change.filter(|_| !stays_manual) {
                         self.end_overrides(scope, *resource, change);
@@ -140,10 +143,16 @@ impl Recorder<'_> {
         changed
     }
 
-    fn set(&mut self, id: ScopeId, resource: ResourceId, declared: &Policy) -> Source {
+    fn set(
+        &mut self,
+        id: ScopeId,
+        resource: ResourceId,
+        declared: &Policy,
+        change: Option<TierChange<'_>>,
+    ) -> Source {
         let (state, scope) = (&*self.state, self.state.scope(id));
         let declared = state.keeping_scaled_limit(scope, resource, declared);
-        let (declared, exceptions) = exceptions::over_template(state, scope, resource, &declared);
+        let (declared, exceptions) = exceptions::over_template(state, scope, resource, &declared, change);
         let Some((policy, source)) = state.assignable(scope, resource, &declared) else {
             return Source::Blocked;
         };

@@ -310,7 +310,7 @@ impl State {
         let (scope, resource) = (self.scope_at(path)?, self.resource_id(name)?);
         let wanted = self.template(self.assignment(scope.id)?.template()?)?.policy(resource)?;
         let wanted = self.keeping_scaled_limit(scope, resource, wanted);
-        let (wanted, _) = exceptions::over_template(self, scope, resource, &wanted);
+        let (wanted, _) = exceptions::over_template(self, scope, resource, &wanted, None);
         let declared = self.declared_policy(scope, resource)?;
         let guaranteed = declared.sharing().guaranteed();
         let unmet = wanted.sharing().guarantee.filter(|wanted| wanted.units() > guaranteed);

@@ -247,9 +247,8 @@ impl State {
         let Some(mut assignment) = self.assignment(scope).filter(differs).cloned() else { return };
         if let Some(template) = self.winning_rule(self.scope(scope)).map(|rule| &rule.value.template) {
             let (path, name) = (&self.scope(scope).path, &self.resource(resource).name);
-            let text = format!(
-                "{path} {name} is set by hand now, and follows no tier until the template {template} is applied"
-            );
+            let text =
+                format!("{path} {name} is set by hand now, and no longer follows the template {template}");
             // Applying that template sets the quota first.
             self.notes.retain(|(_, note)| note.text != text);
             if source == Source::Manual {

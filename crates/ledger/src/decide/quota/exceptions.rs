@@ -1,6 +1,7 @@
 //! How patches become exceptions, and how those lie over a template.
 
 use super::policy;
+use super::tier_change::TierChange;
 use crate::tree::{Exceptions, PolicyField};
 use crate::{Policy, Quota, ResourceId, Scope, State, rules};
 
@@ -65,6 +66,7 @@ pub(crate) fn over_template(
     scope: &Scope,
     resource: ResourceId,
     template: &Policy,
+    change: Option<TierChange<'_>>,
 ) -> (Policy, Option<Box<Exceptions>>) {
     let Some((quota, exceptions)) = scope.quota(resource).and_then(|it| Some((it, it.exceptions()?))) else {
         return (template.clone(), None);
@@ -72,12 +74,16 @@ pub(crate) fn over_template(
     let wanted = overlaid(quota, template, exceptions);
     // A clamp or an exception of the period hides a downgrade from the comparison of the policies.
     let previous = state.assignment(scope.id).and_then(|it| state.template(it.template()?)?.policy(resource));
-    if !(previous.is_some_and(|it| is_downgrade(it, template))
-        || state.declared_policy(scope, resource).is_some_and(|it| is_downgrade(&it, &wanted)))
-    {
+    let downgrades = previous.is_some_and(|it| is_downgrade(it, template))
+        || state.declared_policy(scope, resource).is_some_and(|it| is_downgrade(&it, &wanted));
+    let ends = |field: &PolicyField| {
+        downgrades && ENDED_BY_DOWNGRADE.contains(field)
+            || change.is_some_and(|it| it.ends_exception(field, &exceptions.values))
+    };
+    if !downgrades && !exceptions.fields.iter().any(ends) {
         return (wanted, None);
     }
-    let kept = exceptions.fields.iter().filter(|field| !ENDED_BY_DOWNGRADE.contains(field)).cloned();
+    let kept = exceptions.fields.iter().filter(|field| !ends(field)).cloned();
     let kept = Exceptions::of(kept.collect(), &exceptions.values);
     (overlaid(quota, template, &kept), (kept != *exceptions).then(|| kept.into()))
 }
