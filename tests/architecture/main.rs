@@ -108,25 +108,6 @@ fn no_module_uses_what_its_layer_bans() {
 }
 
 #[test]
-fn no_crate_makes_the_state_unpack_its_holds() {
-    let calls = [".hold(", ".holds_from("];
-    let namesakes = [
-        ".hold()",
-        ".hold(Permission",
-        "client.hold(",
-        "may.hold(",
-        "request.hold(",
-        "sight.hold(",
-        "access/redact.rs",
-    ];
-    for member in fs::read_dir("crates").expect("the members") {
-        let mut found = violations(&member.expect("a member").path().join("src"), &calls);
-        found.retain(|line| !namesakes.iter().any(|other| line.contains(other)));
-        assert!(found.is_empty(), "that copies all holds; use live_hold or live_holds_from: {found:#?}");
-    }
-}
-
-#[test]
 fn a_ban_finds_code_and_spares_comments_and_tests() {
     let file = tempfile::NamedTempFile::new().expect("a file");
     fs::write(&file, "use std::time::Instant;\nuse std::{fmt, time};\nuse std::fmt;\n").expect("written");

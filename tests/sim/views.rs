@@ -159,7 +159,7 @@ async fn shown_holders(node: &Client, scope: &str, resource: &str) -> Result<Hol
 fn holders(state: &State, root: &str, resource: &str) -> Result<Holders, String> {
     let mut holders = Holders::new();
     let below = format!("{root}/");
-    for hold in state.holds_from(0).map(|hold| view::hold(state, hold)) {
+    for hold in state.live_holds_from(0).map(|hold| view::live_hold(state, hold)) {
         let holder = match hold.consumer.as_str() {
             "" => (String::new(), hold.actor.clone()),
             consumer => (consumer.to_owned(), String::new()),

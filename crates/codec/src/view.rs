@@ -8,7 +8,7 @@ use quorate_ledger::pool::{Booking, Scheduling, Waiter};
 use quorate_ledger::query::{Drift, Holder};
 use quorate_ledger::tree::{Ceiling, ClockKind, Standing, Template};
 use quorate_ledger::{
-    Hold, HoldId, Limit, LogTime, PackedHold, Path, Policy, Quota, Resource, ResourceId, ResourceKind, Scope,
+    HoldId, Limit, LogTime, PackedHold, Path, Policy, Quota, Resource, ResourceId, ResourceKind, Scope,
     ScopeId, State,
 };
 use quorate_proto::v1;
@@ -197,11 +197,6 @@ fn hold_key(state: &State, id: HoldId) -> String {
 
 fn hold_name(state: &State, id: HoldId) -> String {
     state.hold_name(id).map(|name| name.text.to_string()).unwrap_or_default()
-}
-
-/// A live hold.
-pub fn hold(state: &State, live: &Hold) -> v1::Hold {
-    live_hold(state, &live.clone().into())
 }
 
 /// A hold as the state stores it.

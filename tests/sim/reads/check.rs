@@ -201,5 +201,5 @@ fn check_content(events: &[Event], replies: &[Reply]) -> Verdict {
 }
 
 fn holds(state: &State) -> Vec<Hold> {
-    state.holds_from(0).map(|hold| view::hold(state, hold)).collect()
+    state.live_holds_from(0).map(|hold| view::live_hold(state, hold)).collect()
 }

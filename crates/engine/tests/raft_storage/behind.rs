@@ -52,7 +52,7 @@ fn tree() -> Vec<Entry> {
 /// What happens here and there: now and then more than counting.
 fn step(index: u64, applied: &Applied) -> Entry {
     let at = index * 31;
-    let hold = applied.read().holds_from(0).nth((index % 7) as usize).map(|hold| hold.id);
+    let hold = applied.read().live_holds_from(0).nth((index % 7) as usize).map(|hold| hold.id);
     let mut commands = vec![reserve_at(&team(at), 1 + index % 3), reserve_at(&team(at / 7), 1)];
     if let (Some(hold), false) = (hold, index.is_multiple_of(3)) {
         commands.push(Command::release(hold));

@@ -2,11 +2,9 @@
 
 use std::collections::BTreeMap;
 use std::num::NonZeroU64;
-use std::sync::OnceLock;
 
 use super::{
-    ClosedHolds, Hold, HoldFlags, HoldId, HoldIndex, HoldNames, JobTerms, PackedHold, PlannedHold,
-    UnsettledHolds,
+    ClosedHolds, HoldFlags, HoldId, HoldIndex, HoldNames, JobTerms, PackedHold, PlannedHold, UnsettledHolds,
 };
 use crate::value::{MAX_DEPTH, Rising, set_entry};
 use crate::{LogTime, Place, Revision, Scope, ScopeId, Tree};
@@ -15,8 +13,6 @@ use crate::{LogTime, Place, Revision, Scope, ScopeId, Tree};
 pub(crate) struct Holds {
     /// Boxed: a hold that is closed moves those after it in its chunk.
     pub(super) packed: Rising<HoldId, Box<PackedHold>>,
-    /// For the released methods that lend out a [`Hold`]. A node never fills it.
-    unpacked: OnceLock<BTreeMap<HoldId, Hold>>,
     /// Follows from the holds, lazily.
     pub(super) index: HoldIndex,
     /// By scope number: the live holds and booked windows whose first line is at or below it.
@@ -34,21 +30,11 @@ pub(crate) struct Holds {
 }
 
 impl Holds {
-    pub(crate) fn hold(&self, id: HoldId) -> Option<&Hold> {
-        self.unpacked().get(&id)
-    }
-
-    pub(crate) fn holds_from(&self, id: HoldId) -> impl Iterator<Item = &Hold> {
-        self.unpacked().range(id..).map(|(_, hold)| hold)
-    }
-
-    /// As [`Self::hold`], without the copy.
     #[inline]
     pub(crate) fn live_hold(&self, id: HoldId) -> Option<&PackedHold> {
         self.packed.get(id).map(Box::as_ref)
     }
 
-    /// As [`Self::holds_from`], without the copy.
     pub(crate) fn live_holds_from(&self, id: HoldId) -> impl Iterator<Item = &PackedHold> {
         self.packed.iter_from(id).map(|(_, hold)| &**hold)
     }
@@ -129,14 +115,12 @@ impl Holds {
         self.index.set(tree.slots(), &hold, true);
         self.count_holds(tree, home_of(&hold), 1);
         self.packed.insert(id, Box::new(hold));
-        self.copy(id);
         self.count_lease(id, 1);
     }
 
     pub(crate) fn remove(&mut self, tree: &Tree, id: HoldId) {
         self.count_lease(id, -1);
         let hold = self.packed.remove(id).expect("a closed hold was live");
-        self.copy(id);
         self.index.set(tree.slots(), &hold, false);
         self.count_holds(tree, home_of(&hold), -1);
         self.move_deadline(id, hold.expires_at, None);
@@ -158,7 +142,6 @@ impl Holds {
             self.index.changed(tree.slots(), &indexed, hold);
         }
         let (after, new_home) = (hold.expires_at, home_of(hold));
-        self.copy(id);
         if new_home != home {
             self.count_holds(tree, home, -1);
             self.count_holds(tree, new_home, 1);
@@ -169,7 +152,6 @@ impl Holds {
     /// For a change that no index sees, such as more decimals.
     pub(crate) fn restate(&mut self, id: HoldId, change: impl FnOnce(&mut PackedHold)) {
         change(self.packed.get_mut(id).expect("a changed hold is live"));
-        self.copy(id);
     }
 
     pub(crate) fn scope_moved(&mut self, tree: &Tree, id: ScopeId, from: ScopeId, to: ScopeId) {
@@ -182,17 +164,6 @@ impl Holds {
     pub(crate) fn scope_deleted(&mut self, tree: &Tree, id: ScopeId) {
         self.index.scope_deleted(id);
         self.count_holds(tree, tree.scope(id).parent, -self.hold_count(id));
-    }
-
-    fn unpacked(&self) -> &BTreeMap<HoldId, Hold> {
-        self.unpacked.get_or_init(|| self.live_holds_from(0).map(|hold| (hold.id, hold.unpack())).collect())
-    }
-
-    /// Updates the unpacked copy, if there is one.
-    fn copy(&mut self, id: HoldId) {
-        if let Some(unpacked) = self.unpacked.get_mut() {
-            set_entry(unpacked, id, self.packed.get(id).map(|hold| hold.unpack()));
-        }
     }
 
     fn move_deadline(&mut self, id: HoldId, before: Option<NonZeroU64>, after: Option<NonZeroU64>) {

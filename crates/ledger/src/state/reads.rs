@@ -15,8 +15,8 @@ use crate::pool::{Booking, Demand, Jump, Preemptible, View, Waiter};
 use crate::retry::{Decided, HoldKey, Key, KeyOutcome, KeySlot, KeyUsage};
 use crate::tree::{Account, PathHistory, PeriodLength, Promise, Sharing, Template, Transfer, TreeRules};
 use crate::{
-    Amount, Hold, HoldId, HoldLine, Labels, LogTime, Name, PackedHold, Path, Place, Quota, Rejection,
-    RequestId, Resource, ResourceId, Revision, Scope, ScopeId,
+    Amount, HoldId, HoldLine, Labels, LogTime, Name, PackedHold, Path, Place, Quota, Rejection, RequestId,
+    Resource, ResourceId, Revision, Scope, ScopeId,
 };
 
 /// `fn f(a: A) -> R = part(other);` is `self.part.f(&self.other, a)`.
@@ -68,13 +68,6 @@ delegate! { impl:
     pub fn rules(id: ScopeId) -> &TreeRules = tree;
     /// The transfers that will go back to or from a quota, oldest first.
     pub fn loans(scope: ScopeId, resource: ResourceId) -> impl Iterator<Item = &Transfer> = tree;
-    /// A live hold.
-    ///
-    /// The state stores holds packed. The first call of this or of [`Self::holds_from`] unpacks all of them into a copy,
-    /// which the state then keeps up to date.
-    pub fn hold(id: HoldId) -> Option<&Hold> = holds;
-    /// Live holds from an id on, oldest first.
-    pub fn holds_from(id: HoldId) -> impl Iterator<Item = &Hold> = holds;
     /// How many holds wait for [`State::index_holds`].
     pub fn unindexed_holds() -> usize = holds;
     /// What a live hold costs, if anything.

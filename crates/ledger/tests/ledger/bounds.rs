@@ -293,7 +293,7 @@ fn a_hold_whose_scope_version_13_deleted_can_be_released() {
         ledger.grant("delete_scope acme/new recursive");
         ledger.grant("delete_scope acme recursive");
         ledger.grant(&format!("release {hold}"));
-        assert!(ledger.state.hold(hold).is_none());
+        assert!(ledger.state.live_hold(hold).is_none());
     }
 }
 

@@ -101,7 +101,7 @@ fn used(scope: &Scope, resource: ResourceId) -> Decimal {
 /// is spent may be more, and is never less than what the children have spent.
 fn check_counters(state: &State, refunded: &BTreeSet<ResourceId>) {
     let mut taken: BTreeMap<(ScopeId, ResourceId), (Decimal, Decimal)> = BTreeMap::new();
-    for hold in state.holds_from(0) {
+    for hold in state.live_holds_from(0) {
         if state.hold_flags(hold.id).lease {
             let due = state.billing(hold.id).and_then(|billing| billing.due);
             assert!(due.is_some() && due == hold.expires_at.map(Into::into), "lease {} is not due", hold.id);

@@ -78,7 +78,7 @@ fn the_hold_index_takes_a_grant_that_is_older_than_its_end() {
         ["7", "6 wait=1h", "1"].map(|rest| ledger.grant(&format!("reserve acme/a@vcpus={rest}")));
     ledger.state.index_holds(usize::MAX);
     ledger.grant(&format!("release {first}"));
-    let line = ledger.state.hold(waiter).unwrap().lines[0];
+    let line = ledger.state.live_hold(waiter).unwrap().lines[0];
     let largest = ledger.state.largest_holders(&[(line.scope, line.resource)], 9).remove(0);
     assert_eq!(largest.iter().map(|holder| holder.hold).collect::<Vec<_>>(), [waiter, later]);
     assert_eq!(ledger.state.unindexed_holds(), 0);

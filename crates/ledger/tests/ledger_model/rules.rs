@@ -116,7 +116,7 @@ pub fn check_split(before: &State, event: &Event, may_correct: bool) -> Result<(
 }
 
 fn lines_before(state: &State, hold: HoldId) -> Lines {
-    let lines = state.hold(hold).map(|hold| hold.lines.as_ref()).unwrap_or_default();
+    let lines = state.live_hold(hold).map(|hold| hold.lines.as_ref()).unwrap_or_default();
     lines.iter().map(|line| ((line.scope, line.resource), (line.held.units(), line.used.units()))).collect()
 }
 
@@ -128,7 +128,7 @@ fn lines_of(lines: &[EventLine]) -> Lines {
 /// committed once may be more.
 pub fn check_use(state: &State) -> Result<(), TestCaseError> {
     let mut taken: BTreeMap<(ScopeId, ResourceId), (i128, i128)> = BTreeMap::new();
-    for hold in state.holds_from(0) {
+    for hold in state.live_holds_from(0) {
         prop_assert!(hold.expires_at.is_none() || hold.lines.iter().any(|line| !line.held.is_zero()));
         for line in &hold.lines {
             prop_assert!(!line.is_empty(), "hold {} has an empty line", hold.id);
@@ -280,7 +280,7 @@ pub fn check_hold_index(state: &State) -> Result<(), TestCaseError> {
         .flat_map(|scope| scope.accounts().iter().map(|account| (scope.id, account.resource)))
         .collect();
     let unindexed = state.clone();
-    prop_assert_eq!(unindexed.unindexed_holds(), state.holds_from(0).count());
+    prop_assert_eq!(unindexed.unindexed_holds(), state.live_holds_from(0).count());
     prop_assert_eq!(state.largest_holders(&quotas, 2), unindexed.largest_holders(&quotas, 2));
     Ok(())
 }

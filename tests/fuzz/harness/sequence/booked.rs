@@ -72,7 +72,7 @@ fn check_room(state: &State, scope: ScopeId, resource: ResourceId, time: LogTime
     let lines = open.flat_map(|booking| &booking.lines).filter(|line| is_here(line.scope, line.resource));
     let booked: I256 = lines.map(|line| line.amount.exact()).sum();
     let mut taken = I256::ZERO;
-    for hold in state.holds_from(0).filter(|hold| state.booking_of(hold.id).is_none()) {
+    for hold in state.live_holds_from(0).filter(|hold| state.booking_of(hold.id).is_none()) {
         for line in hold.lines.iter().filter(|line| is_here(line.scope, line.resource)) {
             if departure(state, hold.id, line).is_none_or(|end| time < end) {
                 taken += if hold.is_expired(time) { line.used } else { line.live() }.exact();

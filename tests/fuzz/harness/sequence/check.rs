@@ -155,7 +155,7 @@ impl Follower {
         }
         let hold = hold_of(event);
         let lines = |state: &State| -> Vec<HoldLine> {
-            let hold = hold.and_then(|hold| state.hold(hold));
+            let hold = hold.and_then(|hold| state.live_hold(hold));
             hold.map_or_else(Vec::new, |hold| hold.lines.to_vec())
         };
         let before = lines(&self.by_events);
@@ -208,7 +208,7 @@ impl Follower {
                 *sum = (sum.0 + held, sum.1 + used);
             }
         };
-        for hold in state.holds_from(0) {
+        for hold in state.live_holds_from(0) {
             for line in &hold.lines {
                 let is_budget = state.resource(line.resource).kind == ResourceKind::Budget;
                 let used = if is_budget { I256::ZERO } else { line.used.exact() };
@@ -258,7 +258,7 @@ impl Follower {
             view::scope(scope);
             drift(state, scope.id).iter().for_each(|found| drop(view::drift(state, found)));
         }
-        state.holds_from(0).for_each(|hold| drop(view::hold(state, hold)));
+        state.live_holds_from(0).for_each(|hold| drop(view::live_hold(state, hold)));
         state.bookings_from(0).for_each(|booking| drop(view::booking(state, booking)));
         for (key, steps) in state.prices_from(None) {
             steps.iter().for_each(|step| drop(view::price(state, key, step, false)));
@@ -375,7 +375,7 @@ fn check_touched(event: &Event, touched: &Touched, before: Option<&Account>) {
 
 /// Whether an account grows, and not by the cost of a hold that is live before the event.
 fn takes_more(before: &State, event: &Event, touched: &Touched) -> bool {
-    let is_cost = hold_of(event).filter(|hold| before.hold(*hold).is_some()).is_some_and(|hold| {
+    let is_cost = hold_of(event).filter(|hold| before.live_hold(*hold).is_some()).is_some_and(|hold| {
         let after = event.details.cost.as_ref().and_then(|cost| cost.billing.as_ref());
         let billed = before.billing(hold).into_iter().chain(after).flat_map(|billing| &billing.lines);
         let mut keys = billed.map(|line| line.key).chain(charges(event).iter().map(|charge| charge.key));

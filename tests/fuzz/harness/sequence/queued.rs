@@ -24,7 +24,7 @@ pub fn check_event(before: &State, event: &Event) {
                 && granted.eq(waiter.lines.iter().map(|line| (line.scope, line.resource, line.held)))
         }),
         Body::Expired { hold, .. } => {
-            before.hold(*hold).is_some_and(|hold| hold.is_expired(event.time)) || is_notice_over(*hold)
+            before.live_hold(*hold).is_some_and(|hold| hold.is_expired(event.time)) || is_notice_over(*hold)
         }
         Body::Queue(queue) => {
             event.touched.is_empty()

@@ -312,10 +312,10 @@ impl Asker<'_, '_> {
     /// Mostly a live one.
     pub(super) fn hold(&mut self) -> u64 {
         let choice = usize::from(self.source.byte());
-        let live = self.state.holds_from(0).count();
+        let live = self.state.live_holds_from(0).count();
         match choice {
             _ if choice >= 240 || live == 0 => self.state.revision().saturating_sub(choice as u64 % 8),
-            _ => self.state.holds_from(0).nth(choice % live).map_or(0, |hold| hold.id),
+            _ => self.state.live_holds_from(0).nth(choice % live).map_or(0, |hold| hold.id),
         }
     }
 
@@ -343,7 +343,7 @@ impl Asker<'_, '_> {
 
     /// Amounts of lines, mostly of those that the hold has.
     fn amounts(&mut self, hold: u64) -> Vec<HoldAmount> {
-        let there = self.state.hold(hold).map_or(&[][..], |hold| &hold.lines);
+        let there = self.state.live_hold(hold).map_or(&[][..], |hold| &hold.lines);
         let count = self.source.pick(&[1, 1, 2]);
         let amount = |position: usize| {
             let line = there.get(position).filter(|_| !self.source.one_in(16));

@@ -165,11 +165,10 @@ pub(super) fn check_holders(source: &Source) {
     for scope in SCOPES.iter().filter_map(|path| state.scope_at(&Path::parse(path).unwrap())) {
         let resource = state.resource_id(&ledger::Name::parse("memory_gb").unwrap()).unwrap();
         let mut expected: BTreeMap<Holder, (Decimal, Decimal)> = BTreeMap::new();
-        for hold in state.holds_from(0) {
-            let consumer = hold.tags.as_ref().and_then(|tags| tags.consumer.as_deref());
-            let holder = match consumer {
+        for hold in state.live_holds_from(0) {
+            let holder = match hold.tags().consumer {
                 Some(consumer) => Holder::Consumer(consumer.to_owned()),
-                None => Holder::Actor(hold.actor.to_string()),
+                None => Holder::Actor(hold.actor().to_owned()),
             };
             for line in hold.lines.iter().filter(|line| line.resource == resource) {
                 if state.scope(line.scope).path.is_within(&scope.path) {

@@ -280,7 +280,7 @@ impl Story {
     /// A part of a hold, or nothing for all of it.
     pub(super) fn amounts(&mut self, source: &Source, hold: HoldId) -> Vec<v1::HoldAmount> {
         let state = source.state.lock().unwrap();
-        let Some(hold) = state.hold(hold).filter(|_| self.random.random()) else {
+        let Some(hold) = state.live_hold(hold).filter(|_| self.random.random()) else {
             return Vec::new();
         };
         let line = hold.lines[self.random.random_range(0..hold.lines.len())];

@@ -63,7 +63,7 @@ fn answers_are_those_of_a_scan_however_far_indexing_has_come() {
         state.index_holds(170);
         // The winners go, so that others have to take their places.
         for holder in state.largest_holders(&quotas, 2).into_iter().flatten() {
-            if state.hold(holder.hold).is_some() {
+            if state.live_hold(holder.hold).is_some() {
                 state.drop_hold(holder.hold);
             }
         }

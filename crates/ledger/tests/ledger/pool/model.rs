@@ -80,7 +80,7 @@ impl Model {
                 model.nodes.push(node);
             }
         }
-        for hold in state.holds_from(0) {
+        for hold in state.live_holds_from(0) {
             let terms = state.preemptible(hold.id);
             model.holds.push(Job {
                 id: hold.id,

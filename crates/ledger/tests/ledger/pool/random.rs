@@ -105,7 +105,7 @@ impl Random {
     }
 
     fn hold(&mut self) -> Option<HoldId> {
-        self.any(|state| state.holds_from(0).map(|hold| hold.id).collect())
+        self.any(|state| state.live_holds_from(0).map(|hold| hold.id).collect())
     }
 
     fn victim(&mut self) -> Option<HoldId> {

@@ -26,7 +26,7 @@ impl Ledger {
     }
 
     pub fn is_granted(&self, id: HoldId) -> bool {
-        self.state.hold(id).is_some()
+        self.state.live_hold(id).is_some()
     }
 
     /// Ticks until nothing is due, each after a restart, and counts the ticks.
@@ -42,7 +42,7 @@ impl Ledger {
 
     pub fn holds_at(&self, path: &str) -> usize {
         let scope = scope_id(&self.state, path);
-        self.state.holds_from(0).filter(|hold| hold.lines[0].scope == scope).count()
+        self.state.live_holds_from(0).filter(|hold| hold.lines[0].scope == scope).count()
     }
 }
 
@@ -114,7 +114,7 @@ fn a_reclaim_of_more_victims_than_one_search_finds_goes_on() {
             ledger.now += 2 * MINUTE_MS;
             ledger.rest();
             assert_eq!(
-                Vec::from_iter(ledger.state.holds_from(0).map(|hold| hold.id)),
+                Vec::from_iter(ledger.state.live_holds_from(0).map(|hold| hold.id)),
                 [&holds[..100], &[claimant]].concat()
             );
         }
@@ -169,7 +169,7 @@ fn a_large_request_does_not_starve() {
             let large = ledger.grant("reserve acme/a@gpu=8 wait=1d");
             let minutes = (1..100).find(|_| {
                 ledger.now += MINUTE_MS;
-                let oldest = ledger.state.holds_from(0).next().unwrap().id;
+                let oldest = ledger.state.live_holds_from(0).next().unwrap().id;
                 ledger.grant(&format!("release {oldest}"));
                 ledger.decide(vec![ledger.command(&small); 2]);
                 ledger.is_granted(large)
@@ -190,8 +190,12 @@ fn borrowing_converges_to_the_weights() {
         }
         let mut running = VecDeque::new();
         for round in 0..300 {
-            let started: Vec<_> =
-                ledger.state.holds_from(0).map(|hold| hold.id).filter(|id| !running.contains(id)).collect();
+            let started: Vec<_> = ledger
+                .state
+                .live_holds_from(0)
+                .map(|hold| hold.id)
+                .filter(|id| !running.contains(id))
+                .collect();
             running.extend(started);
             ledger.grant(&format!("release {}", running.pop_front().unwrap()));
             if round >= 72 {

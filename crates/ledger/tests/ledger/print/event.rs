@@ -263,7 +263,9 @@ fn hold_body(event: &Event) -> String {
             });
             let until =
                 reserved.expires_at.map_or(String::new(), |end| format!(" until {}", time(end.get())));
-            let tags = reserved.tags.as_deref().map_or(String::new(), tagged);
+            let tags = reserved.tags.as_deref().map_or(String::new(), |tags| {
+                tagged(tags.job.as_deref(), tags.consumer.as_deref(), &tags.labels)
+            });
             format!(
                 "{word}{force}{until}: {lines}{tags}{}",
                 sharing::scheduled(&event.details, reserved.hold)

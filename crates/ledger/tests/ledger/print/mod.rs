@@ -105,11 +105,9 @@ fn labelled(labels: &Labels) -> String {
     format!(", labels {}", joined(labels.iter(), |(key, value)| format!("{key}={value}")))
 }
 
-fn tagged(tags: &Tags) -> String {
-    let one = |name: &str, text: &Option<std::sync::Arc<str>>| {
-        text.as_deref().map_or(String::new(), |text| format!(", {name} {text}"))
-    };
-    format!("{}{}{}", one("job", &tags.job), one("consumer", &tags.consumer), labelled(&tags.labels))
+fn tagged(job: Option<&str>, consumer: Option<&str>, labels: &Labels) -> String {
+    let one = |name: &str, text: Option<&str>| text.map_or(String::new(), |text| format!(", {name} {text}"));
+    format!("{}{}{}", one("job", job), one("consumer", consumer), labelled(labels))
 }
 
 /// The defaults go without saying.

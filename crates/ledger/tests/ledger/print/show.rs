@@ -135,7 +135,7 @@ fn show_hold(output: &mut String, state: &State, id: HoldId, now: LogTime) -> Re
             sharing::obstacle(state, waiter, now)
         )?);
     }
-    let Some(hold) = state.hold(id) else {
+    let Some(hold) = state.live_hold(id) else {
         match state.closing(id) {
             Some(closing) => {
                 writeln!(output, "hold {id}: {:?} since revision {}", closing.state, closing.revision)?;
@@ -147,13 +147,14 @@ fn show_hold(output: &mut String, state: &State, id: HoldId, now: LogTime) -> Re
     let until = hold
         .expires_at
         .map_or("until it is resolved".into(), |end| format!("until {}", time_left(end.into(), now)));
-    let tags = hold.tags.as_deref().map_or(String::new(), tagged);
+    let hold_tags = hold.tags();
+    let tags = tagged(hold_tags.job, hold_tags.consumer, &hold.labels());
     writeln!(
         output,
         "hold {id}: {:?} {until}, made at {} by {:?}, last changed at revision {}{tags}",
         hold.state(),
         time(hold.created_at),
-        hold.actor,
+        hold.actor(),
         hold.revision
     )?;
     for line in &hold.lines {

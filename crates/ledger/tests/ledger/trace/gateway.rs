@@ -230,5 +230,5 @@ fn each_decision_and_the_invoice_equal_integer_arithmetic() {
         assert_eq!(scope.account(cost).unwrap().taken().number(), dollars(spent));
         assert_eq!(gateway.paid_by_credits[&scope.id], dollars(spent - ALLOWANCE));
     }
-    assert_eq!(state.holds_from(0).count(), 0);
+    assert_eq!(state.live_holds_from(0).count(), 0);
 }

@@ -139,5 +139,5 @@ fn an_hour_of_llm_requests_is_decided_as_integer_arithmetic_says() {
     assert_eq!(used("acme/ml", "llm_tokens"), Decimal::from(arithmetic.today));
     assert_eq!(used("acme", "llm_tokens"), Decimal::from(arithmetic.total));
     assert_eq!(used("acme", "cost_usd"), dollars(arithmetic.total * PRICE));
-    assert_eq!(state.holds_from(0).count(), 0);
+    assert_eq!(state.live_holds_from(0).count(), 0);
 }

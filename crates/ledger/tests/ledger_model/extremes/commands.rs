@@ -437,7 +437,7 @@ impl Draw<'_> {
 
     fn report_lease(&mut self) -> Option<Command> {
         let state = self.state;
-        let leases = state.holds_from(0).filter(|hold| state.hold_flags(hold.id).lease);
+        let leases = state.live_holds_from(0).filter(|hold| state.hold_flags(hold.id).lease);
         let Some(lease) = self.any(leases).filter(|_| self.chance(95)) else {
             let report = command::ReportLease::new(1.into(), 0.into(), None, true).ok()?;
             return Some(Command::settle(self.hold().0, Settlement::Report(report.into())));

@@ -66,7 +66,7 @@ impl Journal {
         self.check_cost(state, event);
         let is_mixed = match &event.body {
             Body::Resized { hold, .. } | Body::Released { hold, .. } => {
-                state.hold(*hold).unwrap().lines.len() > 1
+                state.live_hold(*hold).unwrap().lines.len() > 1
             }
             _ if raises_decimals(event) => {
                 self.paid.values_mut().chain(self.counted.values_mut()).for_each(|units| *units = UNKNOWN);
@@ -203,7 +203,7 @@ fn late_units(state: &State, delayed: &BTreeMap<HoldId, LogTime>, (scope, resour
         let notice = state.preemptible(*id).unwrap().notice.unwrap();
         notice.is_overdue || delayed.get(id) == Some(&notice.until)
     });
-    let lines = late.flat_map(|id| &state.hold(id).unwrap().lines);
+    let lines = late.flat_map(|id| &state.live_hold(id).unwrap().lines);
     lines
         .filter(|it| it.resource == resource && state.is_within(it.scope, scope))
         .map(|it| it.live().units())

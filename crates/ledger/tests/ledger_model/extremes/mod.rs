@@ -179,7 +179,7 @@ impl Ledger {
 /// Sums and products that the state keeps are exact, and no token bucket stands at its bound.
 fn check_nothing_is_capped(state: &State) {
     let mut held: BTreeMap<_, i128> = BTreeMap::new();
-    for hold in state.holds_from(0) {
+    for hold in state.live_holds_from(0) {
         let costs = state.billing(hold.id).into_iter().flat_map(|billing| &billing.lines);
         let costs = costs.map(|line| (line.key.scope, line.key.budget, line.held));
         for (scope, resource, amount) in
@@ -210,7 +210,7 @@ fn check_hold_counts(state: &State) {
     let booked =
         state.bookings_from(0).flat_map(|it| vec![it.lines[0].scope; it.windows.len() * it.lines.len()]);
     let homes: Vec<_> =
-        state.holds_from(0).filter_map(|hold| Some(hold.lines.first()?.scope)).chain(booked).collect();
+        state.live_holds_from(0).filter_map(|hold| Some(hold.lines.first()?.scope)).chain(booked).collect();
     for scope in state.trees().flat_map(|root| state.subtree(root.id)) {
         let within = homes.iter().filter(|home| state.is_within(**home, scope.id));
         assert_eq!(state.hold_count(scope.id), within.count().cast_signed(), "holds at {}", scope.path);

@@ -14,10 +14,10 @@ use super::run::{GPUS, MINUTE, Run, amounts, set};
 fn random_command(run: &mut Run, strict: bool) -> Message {
     let scope = run.pick(&["a", "a/b", "a/b/c", "a/d", "a/d/c"]);
     let resource = run.pick(&[GPUS, GPUS, "gpu_hours"]);
-    let holds: Vec<u64> = run.state.holds_from(0).map(|hold| hold.id).chain([1]).collect();
+    let holds: Vec<u64> = run.state.live_holds_from(0).map(|hold| hold.id).chain([1]).collect();
     let bookings: Vec<u64> = run.state.bookings_from(0).map(|booking| booking.id).chain([1]).collect();
     let (hold_id, booking_id, amount) = (run.pick(&holds), run.pick(&bookings), run.upto(6));
-    let of_hold = run.state.hold(hold_id).map_or_else(
+    let of_hold = run.state.live_hold(hold_id).map_or_else(
         || amounts(scope, resource, amount),
         |hold| {
             let line = hold.lines[0];
@@ -149,7 +149,7 @@ fn check_guarantee(state: &State, now: u64) {
                 .map(|line| line.amount.units())
                 .sum();
             let mut held = 0;
-            for hold in state.holds_from(0) {
+            for hold in state.live_holds_from(0) {
                 let line = hold.lines[0];
                 let is_covered = state.booking_of(hold.id).is_some_and(|booking| {
                     let top = booking.lines[0].scope;
@@ -206,7 +206,7 @@ fn prices_and_bookings_survive_reloads_rollbacks_and_replays_and_keep_their_prom
             let root = run.state.scope_at(&Path::parse("a").unwrap()).unwrap().account(cost);
             let billed = run
                 .state
-                .holds_from(0)
+                .live_holds_from(0)
                 .filter_map(|hold| run.state.billing(hold.id))
                 .flat_map(|billing| &billing.lines);
             let held = billed.filter(|line| line.key.budget == cost).map(|line| line.held.number()).sum();

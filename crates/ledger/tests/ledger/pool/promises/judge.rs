@@ -275,7 +275,7 @@ impl Judge {
 
     /// The cost of the holds without a run time, if they are renewed throughout a waiter's run.
     fn renewals_during(&self, waiter: &Waiter, scope: &Scope) -> Decimal {
-        let holds = self.state.holds_from(0).filter(|it| self.state.job_terms(it.id).run.is_none());
+        let holds = self.state.live_holds_from(0).filter(|it| self.state.job_terms(it.id).run.is_none());
         let lines = holds.flat_map(|it| &it.lines).filter(|it| self.state.is_within(it.scope, scope.id));
         let minutes = waiter.terms.run_ms.unwrap_or(0) / 60_000;
         lines.map(|it| it.held.number()).sum::<Decimal>() * Decimal::from(minutes)
@@ -292,7 +292,7 @@ impl Judge {
     }
 
     pub fn check_renewal(&mut self, id: HoldId, denial: &[Blocking], now: LogTime) -> Checked {
-        let (hold, run) = (self.state.hold(id).unwrap(), self.state.job_terms(id).run);
+        let (hold, run) = (self.state.live_hold(id).unwrap(), self.state.job_terms(id).run);
         if let Some(budget) = denial.iter().find(|it| it.quota.resource.as_str() == COST) {
             let quota =
                 self.state.scope_at(&budget.quota.scope).unwrap().quota(resource_id(&self.state, COST));

@@ -92,7 +92,7 @@ impl Trial {
         let id = request_id(self.now, self.log.len() as u64 + 100);
         let is_first_free = arguments.key("or").is_some() && self.is_first_free(rest, &actor);
         let outcome = self.enter(step, &[Request { actor, ..request(id, "", command) }])?.remove(0);
-        if let Some(hold) = self.state.hold(outcome.revision).filter(|_| is_first_free) {
+        if let Some(hold) = self.state.live_hold(outcome.revision).filter(|_| is_first_free) {
             ensure!(
                 hold.lines.len() >= arguments.lines().unwrap().len(),
                 "no fallback of fewer lines is taken beside free room",

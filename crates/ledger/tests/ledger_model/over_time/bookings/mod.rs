@@ -128,7 +128,7 @@ fn answer_of(verdict: &Verdict) -> Answer {
 }
 
 fn compare(run: &Run, oracle: &Oracle, context: &dyn Fn() -> String) {
-    let holds = run.state.holds_from(0).map(|hold| {
+    let holds = run.state.live_holds_from(0).map(|hold| {
         let booking = run.state.booking_of(hold.id).map(|booking| booking.id);
         (hold.id, hold.lines[0].live().units() as u64, hold.expires_at.map(|at| hour_of(at.get())), booking)
     });

@@ -139,7 +139,7 @@ fn compare(run: &Run, oracle: &Oracle, context: &dyn Fn() -> String) {
         let uncharged = Figures { accruing: expected.accruing, ..Figures::default() };
         assert_eq!(figures.unwrap_or(uncharged), expected, "{place:?}, {}", context());
     }
-    let holds = run.state.holds_from(0).map(|hold| (hold.id, hold.expires_at.map(u64::from)));
+    let holds = run.state.live_holds_from(0).map(|hold| (hold.id, hold.expires_at.map(u64::from)));
     let expected = oracle.holds.iter().map(|(id, hold)| (*id, hold.expires.map(time_of)));
     assert_eq!(Vec::from_iter(holds), Vec::from_iter(expected), "{}", context());
     for (id, hold) in oracle.holds.iter().filter(|(_, hold)| !oracle.hourly(hold, oracle.now).is_empty()) {
