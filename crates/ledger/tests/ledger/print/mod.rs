@@ -26,7 +26,6 @@ use std::fmt::Write;
 pub use event::{event, itemized};
 pub use money::receipts;
 pub use outcome::outcomes;
-use quorate_ledger::hold::Tags;
 use quorate_ledger::tree::{
     Account, ChildPolicy, Clock, ClockKind, Enforcement, OnReduce, Planned, PolicyField, Scheduled, TreeRules,
 };
