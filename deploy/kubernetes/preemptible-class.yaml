@@ -1,4 +1,4 @@
-# New preemptible pods get this class, so that the scheduler can clear a node for the pod that reclaims.
+# Optional. New preemptible pods get this class, so that the scheduler can clear a node for the pod that reclaims.
 #
 # - A pod that already has a class, including the cluster's default, keeps it. Name this class in its template instead.
 # - A queued Job gets the class only with restartPolicy: Never. It also gets a podFailurePolicy that ignores

@@ -117,15 +117,6 @@ def test_wider_permissions_are_opt_in_and_match_the_plain_manifests(tmp_path: Pa
     assert flags[-4:] == ["--count=secrets", "--count=jobs.batch", "--missing-requests=warn", "--queue-jobs=quorate"]
 
 
-def test_a_queue_brings_the_class_of_preemptible_pods(tmp_path: Path) -> None:
-    [(name, plain)] = by_name((ROOT / "deploy/kubernetes/preemptible-class.yaml").read_text()).items()
-    plain["metadata"]["annotations"] = {"helm.sh/resource-policy": "keep"}
-    assert render(tmp_path, "pod-queue")[name] == plain
-    assert render(tmp_path, None, "--set=webhook.queueJobs=true")[name] == plain
-    assert name not in render(tmp_path, None)
-    assert name not in render(tmp_path, "pod-queue", "--set=webhook.preemptibleClass=false")
-
-
 def test_gpu_types_extend_the_configuration_and_restart_the_webhook(tmp_path: Path) -> None:
     own = '--set=webhook.config=[gpu_types.a100]\npool = "a"'
     tokens = f"--set=auth.existingSecret=tokens,auth.adminTokenHash={'a' * 64},webhook.pathSecret={'b' * 32}"

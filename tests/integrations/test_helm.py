@@ -34,7 +34,6 @@ def prepare(tmp_path: Path, helm: str) -> Iterator[Prepare]:
         if isinstance(server, ControlPlane):
             server.kubectl("wait", "--for=delete", "namespace/ledger", "--timeout=5m")
             stack.callback(server.call, "DELETE", "/api/v1/namespaces/ledger", check=False)
-        stack.callback(server.kubectl, "delete", "priorityclass/quorate-preemptible", "--ignore-not-found")
         stack.callback(release.helm, "uninstall", "--ignore-not-found")
         return release
 

@@ -160,9 +160,6 @@ webhook:
   queueJobs: false
   # Lets pods wait in that queue, and the webhook patch and delete pods and suspend their owners.
   queuePods: false
-  # With a queue, creates the PriorityClass quorate-preemptible, so that the scheduler can clear a node for a pod that
-  # reclaims. Turn it off if the cluster has that class already.
-  preemptibleClass: true
   # How long a queued Job or group may lack ready pods: 30m if empty, and no limit for 0s.
   readyTimeout: ""
   # The node labels of each GPU type, such as {h100_gpus: {nvidia.com/gpu.product: NVIDIA-H100}}. Appended to `config`.

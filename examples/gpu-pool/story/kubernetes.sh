@@ -13,7 +13,7 @@ start_control_plane() {
 }
 
 start_webhook() {
-    kubectl apply -f "$MANIFESTS/rbac.yaml" -f "$MANIFESTS/jobs-rbac.yaml" -f "$MANIFESTS/preemptible-class.yaml"
+    kubectl apply -f "$MANIFESTS/rbac.yaml" -f "$MANIFESTS/jobs-rbac.yaml"
     local token
     token=$(kubectl create token -n quorate quorate-kube --duration 24h)
     # The copy has the service account's token in place of the administrator's.
