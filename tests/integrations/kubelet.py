@@ -34,6 +34,7 @@ class Kubelet:
 
     def register(self, name: str, capacity: dict[str, str], labels: dict[str, str] | None = None) -> None:
         status = {"capacity": capacity, "conditions": [{"type": "Ready", "status": "True"}]}
+        labels = {"kubernetes.io/hostname": name} | (labels or {})
         self.server.call("POST", "/api/v1/nodes", {"metadata": {"name": name, "labels": labels}, "status": status})
         # The node lifecycle controller, which would remove the not-ready taint, is off.
         self.server.call("PATCH", f"/api/v1/nodes/{name}", {"spec": {"taints": None}})

@@ -5,7 +5,7 @@ from harness import eventually
 from kube_setup import events, settles
 from kubelet import NODE
 from lab import RACK, connected, rack_job
-from queued_jobs import GPUS, Job, becomes, gang
+from queued_jobs import GPUS, Job, becomes, gang, gpu_pod
 from queued_pods import deployment, queued, running, runs
 
 WITHHELD = "kube-nodes/eu"
@@ -144,12 +144,40 @@ def test_a_job_that_fits_no_node_is_blocked_and_preempts_nothing(live_kube, node
     large.shows("Blocked: .*asks for 3 nvidia.com/gpu, and no node")
     mistyped["spec"]["template"]["spec"]["nodeSelector"] = {"rack": "typo"}
     Job(speech, mistyped).shows("Blocked: .*no node that matches its nodeSelector")
+    greedy = rack_job(1, 2)
+    greedy["spec"]["template"]["spec"]["containers"][0]["resources"].setdefault("requests", {})["cpu"] = "100000"
+    Job(speech, greedy).shows("Blocked: .*asks for 100000 cpu, and no node")
     assert not events(node, "--kind", "preempted")
     outside = Job(live_kube.namespace(None), rack_job(1, 5))
     outside.shows("Admitted")
     outside.delete()
     rack(3)
     large.runs(1)
+
+
+def test_small_pods_share_a_node_and_leave_the_others_whole(live_kube, node, rack):
+    connected(live_kube, node)
+    vision, speech = live_kube.namespace("pool/vision"), live_kube.namespace("pool/speech")
+    rack(4, 4)
+    first, second = Job(vision, rack_job(1, 1)), rack_job(1, 1)
+    first.runs(1)
+    speech.create(gpu_pod(1, **queued()) | {"spec": second["spec"]["template"]["spec"]})
+    runs(speech, 1)
+    Job(vision, second).runs(1)
+    Job(speech, rack_job(1, 4, preemptible=True)).runs(1)
+
+
+def test_a_job_with_its_own_affinity_keeps_it_and_shows_that_it_fits_no_node(live_kube, node, rack):
+    connected(live_kube, node)
+    rack(4)
+    apart = rack_job(2, 1)
+    term = {"labelSelector": {"matchLabels": {"app": "apart"}}, "topologyKey": "rack"}
+    affinity = {"podAntiAffinity": {"requiredDuringSchedulingIgnoredDuringExecution": [term]}}
+    apart["spec"]["template"]["metadata"] = {"labels": {"app": "apart"}}
+    apart["spec"]["template"]["spec"]["affinity"] = affinity
+    job = Job(live_kube.namespace("pool/vision"), apart)
+    job.shows("Admitted: .*a pod fits no node")
+    assert job.read()["spec"]["template"]["spec"]["affinity"] == affinity
 
 
 def test_a_service_whose_node_dies_reclaims_from_a_borrower(live_kube, node, rack, only_rack):

@@ -102,7 +102,7 @@ impl NodeFollower {
         hold.lines.iter().any(|line| self.overdrawn().contains(&line.resource))
     }
 
-    /// Refuses a pod of the pool whose GPUs fit no node. It would preempt other work, and then never start. Outside the
+    /// Refuses a GPU pod of the pool that fits no node. It would preempt other work, and then never start. Outside the
     /// pool, an autoscaler may still add such a node.
     pub(crate) fn check_fit(&self, scope: &str, size: &Amounts) -> Result<(), Error> {
         let nodes = self.nodes();
@@ -111,17 +111,21 @@ impl NodeFollower {
         else {
             return Ok(());
         };
-        for (name, count) in size.iter().filter(|(name, count)| is_gpu(name) && !count.is_zero()) {
+        let requests = || size.iter().filter(|(_, count)| !count.is_zero());
+        let has_gpu = requests().any(|(name, _)| is_gpu(name));
+        let is_checked =
+            |name: &str| is_gpu(name) || has_gpu && ["requests.cpu", "requests.memory"].contains(&name);
+        for (name, count) in requests().filter(|(name, _)| is_checked(name)) {
             let Some(resource) = name.strip_prefix("requests.") else { continue };
             let selected = nodes.values().filter(|node| node.is_selected_by(size));
             // While its device plugin restarts, a node reports 0.
             if selected
-                .filter_map(|node| node.gpus().remove(name))
+                .filter_map(|node| node.allocatable(resource))
                 .max()
                 .is_none_or(|most| !most.is_zero() && most < *count)
             {
                 return Err(Error::Invalid(format!(
-                    "one pod asks for {count} {resource}, and no node that matches its nodeSelector has that many"
+                    "one pod asks for {count} {resource}, and no node that matches its nodeSelector has that much"
                 )));
             }
         }

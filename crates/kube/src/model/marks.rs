@@ -28,6 +28,8 @@ pub(crate) const JOB_UID: &str = "quorate.io/job-uid";
 pub(crate) const JOB_NAME: &str = "quorate.io/job-name";
 /// The label of a pod that queues by itself. It is both the name and the uid of its gang.
 pub(crate) const GANG: &str = "quorate.io/gang";
+/// The label of a queued pod with GPUs, beside which others prefer to run.
+pub(crate) const PACKED: &str = "quorate.io/packed";
 const MAX_NAME_BYTES: usize = 253;
 
 /// Each kind has its own queue.

@@ -1,6 +1,7 @@
 //! The fields that are read of a node.
 
 use quorate_base::values::kubernetes::quantity;
+use rust_decimal::Decimal;
 use serde::Deserialize;
 
 use super::gpu_types::is_gpu;
@@ -53,5 +54,9 @@ impl Node {
         let all = self.status.allocatable.iter();
         let requests = all.filter_map(|(name, amount)| Some((format!("requests.{name}"), quantity(amount)?)));
         requests.filter(|(name, _)| is_gpu(name)).collect()
+    }
+
+    pub(crate) fn allocatable(&self, resource: &str) -> Option<Decimal> {
+        quantity(self.status.allocatable.get(resource)?)
     }
 }

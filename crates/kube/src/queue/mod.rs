@@ -27,6 +27,7 @@ mod holds;
 pub(crate) mod jobs;
 mod lease;
 mod objects;
+mod packing;
 pub(crate) mod pods;
 mod priority_class;
 mod requests;

@@ -12,6 +12,7 @@ use crate::model::marks::{
 };
 use crate::model::object::{Metadata, Object};
 use crate::queue::Queue;
+use crate::queue::packing::pack;
 use crate::queue::priority_class::{preemptible_class, priority_of_class};
 
 const DISRUPTION: &str = "DisruptionTarget";
@@ -58,6 +59,13 @@ pub(super) async fn complete(
         job.metadata.annotations.append(&mut defaults);
         patch
             .push(json!({ "op": "add", "path": "/metadata/annotations", "value": job.metadata.annotations }));
+    }
+    let mut labels = job.spec.template.metadata.labels.clone();
+    if let Some(affinity) = pack(&job.spec.template, &mut labels, "/spec/template/spec") {
+        patch.extend([
+            affinity,
+            json!({ "op": "add", "path": "/spec/template/metadata/labels", "value": labels }),
+        ]);
     }
     if job.terms(&queue.config).is_ok_and(|terms| terms.is_preemptible) {
         patch.extend(Box::pin(yielding_to_scheduler(queue, permissions, job)).await?);

@@ -379,7 +379,9 @@ impl JobStep<'_> {
             .holds
             .first()
             .map_or("no quota applies".to_owned(), |hold| format!("its pods draw on hold {}", hold.hold_id));
-        self.jobs.set_state(job, State::Admitted, &(detail + &growth)).await?;
+        let is_stranded = now.pods.iter().any(|pod| pod.is_unschedulable() && !pod.is_terminating());
+        let stranded = if is_stranded { ", but a pod fits no node; the pod's events say why" } else { "" };
+        self.jobs.set_state(job, State::Admitted, &(detail + stranded + &growth)).await?;
         Ok(Some(if growth.is_empty() { delay } else { delay.min(2 * RECHECK) }))
     }
 

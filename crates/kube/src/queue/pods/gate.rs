@@ -15,6 +15,7 @@ use crate::model::marks::{GANG, GangKind, QUEUE, STATUS, is_gated, is_queue_gate
 use crate::model::object::{Metadata, Object, Texts};
 use crate::model::workload::{DEPLOYMENTS, Workload};
 use crate::queue::gang::Gang;
+use crate::queue::packing::pack;
 use crate::queue::priority_class::preemptible_class;
 use crate::queue::terms::Terms;
 use crate::queue::{Mutation, Queue};
@@ -96,11 +97,13 @@ pub(crate) async fn mutate_pod(
     labels.insert(GANG.to_owned(), gang);
     annotations.insert(STATUS.to_owned(), status);
     gates.push(json!({ "name": QUEUE }));
+    let affinity = pack(pod, &mut labels, "/spec");
     let mut patch = vec![
         json!({ "op": "add", "path": "/spec/schedulingGates", "value": gates }),
         json!({ "op": "add", "path": "/metadata/labels", "value": labels }),
         json!({ "op": "add", "path": "/metadata/annotations", "value": annotations }),
     ];
+    patch.extend(affinity);
     // A Job would count the scheduler's preemption as a failure.
     if pod.controller().is_none_or(|owner| owner.kind != "Job")
         && Terms::read(&queue.config.gpu_types, &pod.metadata.annotations, pod)
