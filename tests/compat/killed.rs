@@ -32,14 +32,17 @@ struct Acknowledged {
 async fn retry(nodes: &Nodes, node: usize, command: &Acknowledged) {
     let words: Vec<_> = command.args.iter().map(String::as_str).collect();
     let output = nodes.call(node, &words).await;
-    assert_eq!(output.status.code(), Some(command.code), "{words:?}: {output:?}");
     let printed: Value = serde_json::from_slice(&output.stdout).expect("JSON");
+    // A reservation whose hold a later command has ended fails, and names the hold of its first answer.
+    let ended = format!("hold {} has ended", command.stdout["hold_id"]);
+    if words.contains(&"reserve") && printed["error"]["message"].to_string().contains(&ended) {
+        return;
+    }
+    assert_eq!(output.status.code(), Some(command.code), "{words:?}: {output:?}");
     let at = format!("{words:?}: ");
     if command.code == 0 {
         let mut expected = command.stdout.clone();
         expected["replayed"] = true.into();
-        // A retry also says whether a later command has ended the hold.
-        expected.as_object_mut().expect("an object").remove("hold_ended");
         assert_extends(&printed, &expected, &at);
     } else {
         assert!(printed["error"]["message"].to_string().contains("replayed"), "{at}{printed}");

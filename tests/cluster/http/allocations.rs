@@ -131,7 +131,11 @@ async fn a_denial_leaves_its_key_free_and_a_replay_promises_no_hold_that_has_end
     http.post(release, json!({})).await.expect(200);
     http.post(release, json!({})).await.problem(404, "UNKNOWN_HOLD_NAME", "a/b");
 
-    assert_has(&ada.post(ALLOCATIONS, seat).await.expect(201), json!({"replayed": true, "hold_ended": true}));
+    ada.post(ALLOCATIONS, seat.clone()).await.problem(409, "HOLD_CLOSED", "has ended");
+    let carol = http.with("idempotency-key", "carol");
+    carol.post("/api/v1/holds", seat.clone()).await.expect(200);
+    http.post(release, json!({})).await.expect(200);
+    carol.post("/api/v1/holds", seat).await.problem(409, "HOLD_CLOSED", "has ended");
     for is_replayed in [false, true] {
         let again = bob.post(ALLOCATIONS, memory("acme", 1)).await.expect(201);
         assert_has(&again, json!({"replayed": is_replayed}));

@@ -31,6 +31,15 @@ async fn holds_templates_and_batches_work_through_their_routes() {
     http.post("/api/v1/hold-keys/a%2Fb/release", json!({"lines": [memory("acme", 3)]})).await.expect(200);
     assert_eq!(http.get("/api/v1/scopes/acme/quotas/memory_gb").await["quota"]["counters"]["used"], "5");
 
+    for (body, labels) in [
+        (json!({"labels": {"tier": "pro"}}), json!({"tier": "pro"})),
+        (json!({"labels": {"region": "eu"}}), json!({"tier": "pro", "region": "eu"})),
+        (json!({"labels": {"region": "us"}, "patch": false}), json!({"region": "us"})),
+    ] {
+        http.send("PATCH", "/api/v1/scopes/acme", body).await.expect(200);
+        assert_eq!(http.get("/api/v1/scopes/acme").await["scope"]["labels"], labels);
+    }
+
     http.send("GET", "/api/v1/scopes/acme/ml", "").await.problem(404, "NO_ROUTE", "%2F");
     let wrong = http.send("PUT", "/api/v1/allocations", "").await;
     assert_eq!(

@@ -140,6 +140,9 @@ impl ReserveArgs {
         if no_block && !check {
             waiting::check_replay(context, &response).await?;
         }
+        if response.hold_ended {
+            return Err(Failure::WaitEnded(response.hold_id, v1::HoldState::Unspecified));
+        }
         let now_ms = context.now_ms();
         context.output.show(&response, |response| match check {
             true if response.outcome() == v1::Outcome::Waiting => would_wait(response),

@@ -85,6 +85,7 @@ impl Route {
         let handler = match rpc.name() {
             name if is_rest(rpc) => rest::handler(name),
             "Reserve" => Some((Operation::Reserve, rpc::RESERVE)),
+            "UpdateScope" => Some((Operation::UpdateScope, rpc::UPDATE_SCOPE)),
             name => rpc::handler(name),
         };
         let (operation, handler) = handler.unwrap_or_else(|| panic!("{name} has no handler"));

@@ -8,7 +8,9 @@ use axum::http::{StatusCode, header};
 use axum::response::{IntoResponse as _, Response};
 use futures_util::{Stream, StreamExt as _, TryStreamExt as _, stream};
 use prost::{Message, Name};
+use prost_reflect::ReflectMessage as _;
 use quorate_base::panics::isolate_stream;
+use quorate_base::reason;
 use quorate_proto::v1;
 
 use super::Problem;
@@ -32,12 +34,35 @@ pub(super) const RESERVE: Handler = |call| Box::pin(reserve(call));
 
 async fn reserve(call: Call) -> Answer {
     let reserved = call.service().execute(&call.caller, call.request::<v1::ReserveRequest>()).await?;
+    check_live(&reserved)?;
     let response = write::response(&reserved);
     // A dry run has no hold.
     if reserved.outcome() != v1::Outcome::Waiting || reserved.hold_id == 0 {
         return Ok(response);
     }
     Ok(located(response, StatusCode::ACCEPTED, format!("/api/v1/holds/{}", reserved.hold_id)))
+}
+
+/// An HTTP client takes a success for a grant, and would start its work without a hold.
+pub(super) fn check_live(reserved: &v1::ReserveResponse) -> Result<(), Problem> {
+    if !reserved.hold_ended {
+        return Ok(());
+    }
+    let detail = format!(
+        "hold {} has ended, and holds nothing; a new request needs a new key or request id",
+        reserved.hold_id
+    );
+    Err(Problem::new(StatusCode::CONFLICT, reason::HOLD_CLOSED, detail))
+}
+
+/// Replaces the generated handler, because a PATCH keeps the labels that it does not name.
+pub(super) const UPDATE_SCOPE: Handler = |call| Box::pin(update_scope(call));
+
+async fn update_scope(call: Call) -> Answer {
+    let mut request: v1::UpdateScopeRequest = call.request();
+    let field = call.message.descriptor().get_field_by_name("patch").expect("the request has that field");
+    request.patch |= !call.given.contains(&field.number());
+    Ok(write::response(&call.service().execute(&call.caller, request).await?))
 }
 
 async fn batch(call: Call) -> Answer {

@@ -10,6 +10,7 @@ use super::located;
 use crate::api::http::Problem;
 use crate::api::http::call::{Answer, Call};
 use crate::api::http::json::write;
+use crate::api::http::rpc::check_live;
 use crate::service::{Lines, truncate};
 
 fn hold_id(id: &str) -> Result<u64, Problem> {
@@ -56,6 +57,7 @@ pub(super) async fn create(call: Call) -> Answer {
         report_budget: false,
     };
     let granted = call.service().execute(&call.caller, request).await.map_err(namer)?;
+    check_live(&granted)?;
     let (status, state) = match granted.outcome() {
         v1::Outcome::Waiting => (StatusCode::ACCEPTED, v1::HoldState::Waiting),
         _ if commit => (StatusCode::CREATED, v1::HoldState::Committed),
@@ -71,7 +73,7 @@ pub(super) async fn create(call: Call) -> Answer {
         granted: granted.granted,
         warnings: granted.warnings,
         replayed: granted.replayed,
-        hold_ended: granted.hold_ended,
+        hold_ended: false,
         overdraft: granted.overdraft.map(|terms| *terms),
         name: asked.name,
         revision: granted.revision,

@@ -93,8 +93,21 @@ pub(in crate::service) fn query<Q: Texts + Clone>(query: &mut Q) -> Option<Q> {
     differs.then_some(as_sent)
 }
 
+/// `app/` is what `app/{user}` becomes without a user. Taken as `app`, it would escape the limits of every user.
+fn check_line_scopes(message: &Message) -> Result<(), Malformed> {
+    let incomplete = match message {
+        Message::Reserve(request) => request.lines.iter().position(|line| line.scope.ends_with('/')),
+        Message::Consume(request) => request.lines.iter().position(|line| line.scope.ends_with('/')),
+        _ => None,
+    };
+    incomplete.map_or(Ok(()), |index| {
+        Err(Malformed::new(format!("lines[{index}].scope"), "ends with a slash, so its last name is missing"))
+    })
+}
+
 /// Normalises a command.
 pub(in crate::service) fn command(message: &mut Message) -> Result<(), Malformed> {
+    check_line_scopes(message)?;
     if names(message) { free_text(message) } else { Ok(()) }
 }
 
@@ -117,6 +130,17 @@ mod tests {
         for (sent, normal) in [("a/", "a"), ("a/u\u{308}/", "a/ü"), ("/", "/"), ("", ""), ("/a", "/a")] {
             let mut request = v1::ListScopesRequest { path: sent.into(), ..Default::default() };
             assert_eq!((query(&mut request), request.path.as_str()), (None, normal));
+        }
+    }
+
+    #[test]
+    fn a_line_whose_scope_lacks_its_last_name_is_refused() {
+        let lines = ["app/ada", "app/"].map(|scope| v1::Line { scope: scope.into(), ..Default::default() });
+        let reserve = v1::ReserveRequest { lines: lines.to_vec(), ..Default::default() };
+        let amounts = lines.map(|line| v1::HoldAmount { scope: line.scope, ..Default::default() });
+        let consume = v1::ConsumeRequest { lines: amounts.to_vec(), ..Default::default() };
+        for mut message in [Message::Reserve(reserve), Message::Consume(consume)] {
+            assert_eq!(command(&mut message).expect_err("a slash").field, "lines[1].scope");
         }
     }
 
