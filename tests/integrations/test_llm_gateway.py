@@ -55,7 +55,11 @@ ask llm/bob --cost 0.03 --key topped-up
 gateway release --hold-key topped-up
 
 quorate auth key create sales --role manager --scope llm --save-token sales.token
+quorate --token-file sales.token scope update llm/bob --label tier=monthly   # he has a balance: exit code 4
+quorate --token-file billing.token credit void llm/bob cost_usd --name payment-1107
 quorate --token-file sales.token scope update llm/bob --label tier=monthly
+quorate --token-file sales.token quota set llm/bob api_calls unlimited --rate 2/1m
+quorate --token-file billing.token credit add llm/bob cost_usd 10 --name balance-1107 --discount
 ask llm/bob --cost 0.03 --key monthly
 gateway commit --hold-key monthly --actual llm/bob:input_tokens=800000 --cost 2
 """
@@ -97,8 +101,8 @@ def test_the_guide_leads_from_the_first_call_to_the_invoice(node: Nodes, tmp_pat
     assert len(denials(run_script(CALLS + NEXT_MONTH, node.env, tmp_path))) == 1
     assert [it["credits_applied"] for it in node.json("invoice", "list", "llm")["statements"]] == ["0", "1.04", "0"]
     (bob,) = node.json("invoice", "list", "llm/bob", "--open")["statements"]
-    assert (bob["credits_applied"], bob["due"]) == ("23.96", "2.00")
-    assert node.json("quota", "get", "llm/bob", "cost_usd")["quota"]["credits"]["balance"] == "10"
+    assert (bob["credits_applied"], bob["due"]) == ("23.96", "0.00")
+    assert bob["carried_out"] == "-8"
     assert node.json("quota", "get", "llm/ada", "cost_usd")["quota"]["counters"]["used"] == "0"
 
 

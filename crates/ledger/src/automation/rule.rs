@@ -77,7 +77,11 @@ impl Automation {
     }
 
     pub(crate) fn winning_rule(&self, tree: &Tree, scope: &Scope) -> Option<&Rule> {
-        self.matching_rules(tree, scope.into()).min_by_key(|rule| precedence(tree, rule))
+        self.winner(tree, scope.into())
+    }
+
+    pub(crate) fn winner(&self, tree: &Tree, candidate: Candidate<'_>) -> Option<&Rule> {
+        self.matching_rules(tree, candidate).min_by_key(|rule| precedence(tree, rule))
     }
 
     pub(crate) fn matching_rules<'a>(

@@ -17,6 +17,7 @@ pub(crate) mod lines;
 pub(crate) mod overdraft;
 pub(crate) mod permit;
 pub(crate) mod pool;
+mod prepaid;
 pub(crate) mod price;
 pub(crate) mod probe;
 pub(crate) mod quota;

@@ -9,7 +9,7 @@ use super::admission::charge::{Admission, Change};
 use super::admission::{self, Step};
 use super::lines::{Found, find_lines_of_kind};
 use super::spend::spend;
-use super::{Context, Decided};
+use super::{Context, Decided, prepaid};
 use crate::command::{NamedCharge, Refund};
 use crate::event::EventDetails;
 use crate::money::{COST, ChargeLine, Costing, Lost, Lots, RecordedCharge, Refunded, Size, unknown_charge};
@@ -53,6 +53,9 @@ pub(crate) fn refund(cx: Context<'_>, command: &Refund) -> Decided {
         spent_at = spent_at.max(dated.flat_map(|it| &it.parts).map(|part| part.times.0).min().unwrap_or(0));
         reversal
     };
+    if let Some(reversal) = &reversal {
+        prepaid::check_refund(state, &reversal.parts)?;
+    }
     let changes: Vec<_> =
         lines.iter().map(|it| (it.scope.id, it.resource, Change::of(-it.amount.units(), 0))).collect();
     let step = &mut Step { reversal: reversal.as_ref(), tags, ..Step::new(state, &changes) };

@@ -7,7 +7,7 @@ use quorate_base::reason;
 use super::admission::charge::{Admission, Change, Charge, check_locks};
 use super::admission::{self, Step, overflow};
 use super::quota::place::{check_below_another, check_tree};
-use super::{Context, Decided, invoice, legacy, quota_name, unchanged};
+use super::{Context, Decided, invoice, legacy, prepaid, quota_name, unchanged};
 use crate::command::{CreateScope, DeleteScope, MoveScope, UpdateScope};
 use crate::money::Tariff;
 use crate::outcome::{Taken, precondition_failed};
@@ -87,6 +87,7 @@ pub(crate) fn update(cx: Context<'_>, command: &UpdateScope) -> Decided {
     if *labels == scope.labels && rules.as_ref() == scope.rules.as_deref() {
         return Ok(unchanged("UpdateScope", 0));
     }
+    prepaid::check_relabel(cx.state, scope, labels)?;
     // Whoever says again what holds already has nothing checked.
     if let Some((rules, before)) = rules.as_ref().zip(scope.rules.as_deref()) {
         if rules.schema != before.schema {

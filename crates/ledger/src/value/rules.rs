@@ -198,3 +198,9 @@ pub(crate) const LOCKS_KEEP_SCOPES: Since = Since(17);
 pub(crate) const TIERS_END_RAISES: Since = Since(17);
 /// Usage that is backdated to before an enrollment is on no statement.
 pub(crate) const BACKDATED_ENROLLMENTS: Since = Since(17);
+/// A prepaid customer gets no raise, no billed tier beside a balance, and no refund to a voided payment.
+pub(crate) const PREPAID_GUARDS: Since = Since(17);
+/// A scope that auto-create could make is not refused for the scope limit.
+pub(crate) const ONE_SCOPE_BOUND: Since = Since(17);
+/// Pruning does not delete a scope that follows a rule and has spent in its current period.
+pub(crate) const ACTIVE_SCOPES_UNPRUNED: Since = Since(17);

@@ -340,6 +340,7 @@ scripts! {
     what_is_set_by_hand_wins_over_a_rule: "rule_by_hand",
     a_patch_is_an_exception_and_the_rest_follows_the_tier: "rule_exceptions",
     a_change_of_tier_ends_the_raises_that_it_replaces: "tier_raises",
+    a_prepaid_customer_neither_borrows_nor_loses_money: "prepaid_guards",
     a_claimant_in_an_overdrawn_pool_is_estimated_to_wait_for_its_victim: "overdrawn_estimate",
     a_patch_changes_one_cap_and_the_others_follow_the_tier: "single_caps",
     each_part_of_a_charge_is_paid_once: "pay_once",

@@ -6,7 +6,7 @@ use quorate_base::reason;
 
 use crate::command::{Action, DeleteQuota, DeleteScope, Plan, PlannedScope, PutTemplate};
 use crate::decide::{self, Context};
-use crate::{Command, Name, Rejection, Scope, State};
+use crate::{Command, Name, Rejection, Scope, State, rules};
 
 /// Most obstacles that a refusal names.
 const MOST_NAMED: usize = 32;
@@ -108,9 +108,23 @@ fn obstacle(cx: Context<'_>, deletion: &Command) -> Option<String> {
         Some(Rejection::PreconditionFailed { reason, .. }) if &*reason == reason::HAS_WAITERS => {
             "it has waiters; release them".into()
         }
+        _ if let Some(rule) = rule_of_active(cx, deletion) => {
+            format!(
+                "it follows the rule {rule}, and has spent in this period; delete it yourself, give its parent keep_unnamed"
+            )
+        }
         _ => format!("{} is locked; unlock it", lock_in(cx.state, deletion)?),
     };
     Some(format!("cannot prune {what}: {why}, or keep it in the plan"))
+}
+
+/// The rule of a scope that is probably a customer. Customers sign up at run time, so no plan names them.
+fn rule_of_active<'a>(cx: Context<'a>, deletion: &Command) -> Option<&'a Name> {
+    let Action::DeleteScope(delete) = &deletion.action else { return None };
+    let scope = cx.state.scope_at(&delete.path).filter(|_| cx.state.has(rules::ACTIVE_SCOPES_UNPRUNED))?;
+    let rule = cx.state.winning_rule(scope)?;
+    let mut periods = scope.accounts().iter().filter_map(|account| account.quota.as_ref()?.period_at(cx.now));
+    periods.any(|period| !period.used.is_zero()).then_some(&rule.name)
 }
 
 /// A locked quota that a deletion would take with it: a plan that runs unattended must not lift an operator's lock.

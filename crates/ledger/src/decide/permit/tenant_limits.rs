@@ -8,8 +8,9 @@ use super::{Allowed, Permit};
 use crate::access::{Permission, Permissions, Rights};
 use crate::command::Action;
 use crate::event::AutomationEvent;
+use crate::state::auto_create_fill;
 use crate::value::{Fill, Setting};
-use crate::{Path, Rejection, Scope, State, refusal};
+use crate::{Path, Rejection, Scope, State, refusal, rules};
 
 impl<'a> Permit<'a> {
     /// The subtree whose bounds apply at a path; `None` with a grant at the top.
@@ -83,6 +84,10 @@ impl<'a> Permit<'a> {
         if !self.rights.top().has(Permission::Scopes) {
             new_scopes(self.state, action, &mut new);
         }
+        if self.state.has(rules::ONE_SCOPE_BOUND) {
+            let more = new.len();
+            new.retain(|path| !could_auto_create(self.state, path, more));
+        }
         if new.is_empty() {
             return Ok(());
         }
@@ -103,6 +108,13 @@ impl<'a> Permit<'a> {
         }
         Ok(())
     }
+}
+
+/// Whether a rule has room for `more` scopes like this one. Any request could make it then, so a sign-up may too.
+fn could_auto_create(state: &State, path: &Path, more: usize) -> bool {
+    let parent = path.parent().and_then(|parent| state.scope_at(&parent));
+    parent.is_some()
+        && state.auto_create_cap(path).is_some_and(|(_, cap)| auto_create_fill(parent, cap).fits(more))
 }
 
 fn new_scopes<'a>(state: &State, action: &'a Action, new: &mut Vec<&'a Path>) {

@@ -32,6 +32,9 @@ pub(crate) fn ask(cx: Context<'_>, command: &AskIncrease) -> Decided {
     let name = format!("{} {}", command.scope, command.resource);
     let (quota, target) = targeted(cx, scope, resource, &command.target)
         .map_err(|problem| refusal(reason::NOT_AN_INCREASE, format!("{name} {problem}")))?;
+    if target == IncreaseTarget::Limit {
+        decide::prepaid::check_raise(cx.state, scope, resource)?;
+    }
     let increase = &Increase {
         id: cx.state.next_hold(),
         state: IncreaseState::Open,
