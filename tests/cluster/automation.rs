@@ -62,11 +62,11 @@ async fn rules_reach_old_new_and_relabelled_scopes_and_leave_what_was_set_by_han
     shell.answer("scope create acme/new --kind user").await;
     assert_eq!([limit(&shell, "acme/old").await, limit(&shell, "acme/new").await], ["2", "2"]);
 
-    shell.answer("quota set acme/old vcpus 3").await;
+    shell.answer("quota set acme/old vcpus 1 --burst none").await;
     for scope in ["acme/old", "acme/new"] {
         shell.answer(&format!("scope update {scope} --label tier=pro")).await;
     }
-    assert_eq!([limit(&shell, "acme/old").await, limit(&shell, "acme/new").await], ["3", "8"]);
+    assert_eq!([limit(&shell, "acme/old").await, limit(&shell, "acme/new").await], ["1", "8"]);
     says(&shell, "rule explain acme/old", &["by rule pro of acme", "loses", "set by hand"]).await;
     let drift = shell.run("template drift").await;
     assert!(drift.code == Some(5) && drift.stdout.contains("acme/old"), "{drift:?}");

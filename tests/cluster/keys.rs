@@ -236,8 +236,7 @@ async fn a_replay_on_any_node_says_that_its_hold_has_ended() {
     assert_eq!((again.hold_id, again.replayed), (hold_id, true));
     assert!(again.hold_ended || again.notes.concat().contains("may have ended"), "{again:?}");
     cluster.converge().await;
-    let text = shell.answer("reserve acme:vcpus=1 --key seat").await;
-    assert!(text.starts_with("ended:") && text.contains("(replayed)"), "{text}");
+    shell.failure("reserve acme:vcpus=1 --key seat", 3, &["has ended", "new key"]).await;
 
     let file = shell.directory.path().join("two.jsonl");
     let line = |name| {

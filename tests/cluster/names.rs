@@ -50,7 +50,8 @@ async fn every_spelling_of_a_name_is_one_name_on_every_door() {
     assert_eq!((&event["actor"], &event["reason"]), (&"Jos\u{e9}".into(), &"budget — Q3".into()));
     shell.failure(&format!("scope create {NFC}"), 4, &[NFC]).await;
 
-    let spellings = [(NFD, "j\u{f6}b"), (NFC, "jo\u{308}b"), (&format!("{NFC}/"), "j\u{f6}b")];
+    let spellings = [(NFD, "j\u{f6}b"), (NFC, "jo\u{308}b")];
+    shell.failure(&format!("reserve {NFC}/:vcpus=1"), 2, &["ends with a slash"]).await;
     for atomic in [false, true] {
         let commands = spellings.map(|(scope, job)| Command::Reserve(reservation(scope, job)));
         let results = client.batch(new_request_id(), batch(atomic, commands)).await.expect("results").results;
@@ -63,7 +64,7 @@ async fn every_spelling_of_a_name_is_one_name_on_every_door() {
         assert!(refusal.contains("commands[0].reserve.job has the bidirectional"), "{refusal}");
     }
     let holds = shell.json(&format!("hold list {NFD} --job jo\u{308}b")).await;
-    assert_eq!(holds["holds"].as_array().map(Vec::len), Some(6), "{holds}");
+    assert_eq!(holds["holds"].as_array().map(Vec::len), Some(4), "{holds}");
 
     // The longest path, and colons where page tokens have theirs.
     shell.answer("resource register nvidia.com/gpu --unit GPU").await;

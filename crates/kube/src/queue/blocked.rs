@@ -61,7 +61,7 @@ fn without_figures(error: &Error) -> String {
 
 /// Wakes the gangs whose answer has changed, and never ends.
 pub(super) async fn recheck(queue: &Queue, cache: &Cache) {
-    // By pod set: the ledger's position, the time and the answer.
+    // By pod set: the ledger's position and whether a node fits, the time and the answer.
     let mut checked = BTreeMap::<PodSet, (_, Instant, Option<String>)>::new();
     loop {
         sleep(RECHECK).await;
@@ -71,18 +71,20 @@ pub(super) async fn recheck(queue: &Queue, cache: &Cache) {
         }
         // The poll of the holds reports an outage.
         let Ok(position) = queue.ledger.position().await else { continue };
+        let basis = |pod_set: &PodSet| (position, queue.resolver.check_fit(pod_set).is_ok());
         // A booking opens, and a period turns, without an event.
         checked.retain(|pod_set, (then, at, _)| {
-            *then == position && at.elapsed() < RESYNC && pod_set.terms.booking_id == 0
+            *then == basis(pod_set) && at.elapsed() < RESYNC && pod_set.terms.booking_id == 0
         });
         for (id, answers) in blocked {
             for (pod_set, answer) in answers {
                 if !checked.contains_key(&pod_set) {
+                    let basis = basis(&pod_set);
                     let checking = async {
                         Gang::new(queue, &id).requests.check(&queue.resolver.demand(&pod_set).await?).await
                     };
                     let new = Box::pin(checking).await.err().as_ref().map(without_figures);
-                    checked.insert(pod_set.clone(), (position, Instant::now(), new));
+                    checked.insert(pod_set.clone(), (basis, Instant::now(), new));
                 }
                 let mapped = cache.scope(&id.namespace).flatten();
                 if checked[&pod_set].2 != Some(answer)

@@ -66,10 +66,13 @@ impl DemandResolver {
         Ok(total)
     }
 
+    pub(super) fn check_fit(&self, pod_set: &PodSet) -> Result<(), Error> {
+        let Some(scope) = &pod_set.scope else { return Ok(()) };
+        pod_set.sizes.keys().try_for_each(|size| self.nodes.check_fit(scope, size))
+    }
+
     pub(super) async fn demand(&self, pod_set: &PodSet) -> Result<Demand, Error> {
-        if let Some(scope) = &pod_set.scope {
-            pod_set.sizes.keys().try_for_each(|size| self.nodes.check_fit(scope, size))?;
-        }
+        self.check_fit(pod_set)?;
         let demand = Box::pin(self.stated_demand(pod_set)).await?;
         let Some(service) = pod_set.service.as_ref().filter(|_| !demand.is_empty()) else {
             return Ok(demand);

@@ -101,7 +101,7 @@ fn check_line_scopes(message: &Message) -> Result<(), Malformed> {
         _ => None,
     };
     incomplete.map_or(Ok(()), |index| {
-        Err(Malformed::new(format!("lines[{index}].scope"), "ends with a slash, so its last name is missing"))
+        Err(Malformed::new(format!("lines[{index}].scope"), "ends with a slash, so its last name is empty"))
     })
 }
 
