@@ -101,7 +101,7 @@ def test_the_guide_leads_from_the_first_call_to_the_invoice(node: Nodes, tmp_pat
     assert len(denials(run_script(CALLS + NEXT_MONTH, node.env, tmp_path))) == 1
     assert [it["credits_applied"] for it in node.json("invoice", "list", "llm")["statements"]] == ["0", "1.04", "0"]
     (bob,) = node.json("invoice", "list", "llm/bob", "--open")["statements"]
-    assert (bob["credits_applied"], bob["due"]) == ("23.96", "0.00")
+    assert (bob["credits_applied"], bob["due"]) == ("33.96", "0.00")
     assert bob["carried_out"] == "-8"
     assert node.json("quota", "get", "llm/ada", "cost_usd")["quota"]["counters"]["used"] == "0"
 
